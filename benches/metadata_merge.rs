@@ -1,7 +1,11 @@
-//! Measures merging a Metadata response into snapshots of 10 to 100,000 partitions, as a full update and as a partial update that adds one
-//! topic.
+//! Measures merging a Metadata response into snapshots of 10 to 100,000 partitions, as a full
+//! update and as a partial update that adds one topic.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
+#![allow(
+    missing_docs,
+    clippy::unwrap_used,
+    reason = "criterion's macros make public items; a benchmark may panic"
+)]
 
 mod support;
 
@@ -12,7 +16,9 @@ use kafka_chaos::clock::Moment;
 use kafka_chaos::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::core::metadata::{Accepted, MetadataMachine, UpdateRequest};
-use kafka_chaos::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
+use kafka_chaos::kafka::wire::producer_messages::{
+    DecodedMetadata, DecodedPartition, DecodedTopic,
+};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -38,18 +44,34 @@ fn response(topics: impl Iterator<Item = (TopicName, i32)>) -> DecodedMetadata {
         internal: false,
         partitions: (0..partitions).map(partition).collect(),
     };
-    DecodedMetadata { version: 12, brokers: nodes(), topics: topics.map(topic).collect(), ..DecodedMetadata::default() }
+    DecodedMetadata {
+        version: 12,
+        brokers: nodes(),
+        topics: topics.map(topic).collect(),
+        ..DecodedMetadata::default()
+    }
 }
 
-/// Returns a metadata state machine that knows `partitions` partitions, its full update request and its random number generator.
+/// Returns a metadata state machine that knows `partitions` partitions, its full update request and
+/// its random number generator.
 fn client(partitions: i32) -> (MetadataMachine, UpdateRequest, ChaCha8Rng) {
-    let mut machine = MetadataMachine::new(&ProducerConfig::default(), support::broker::bootstrap());
+    let mut machine =
+        MetadataMachine::new(&ProducerConfig::default(), support::broker::bootstrap());
     let mut random = ChaCha8Rng::seed_from_u64(1);
     for (name, _) in topic_sizes(partitions) {
         machine.add_topic(&name, NOW);
     }
     let request = machine.next_request(NOW);
-    assert!(matches!(machine.accept(&request, response(topic_sizes(partitions)), NOW, true, &mut random), Accepted::Updated { .. }));
+    assert!(matches!(
+        machine.accept(
+            &request,
+            response(topic_sizes(partitions)),
+            NOW,
+            true,
+            &mut random
+        ),
+        Accepted::Updated { .. }
+    ));
     (machine, request, random)
 }
 
@@ -59,7 +81,8 @@ fn full(criterion: &mut Criterion) {
         let (mut machine, request, mut random) = client(partitions);
         let all = response(topic_sizes(partitions));
         group.bench_function(BenchmarkId::from_parameter(partitions), |bench| {
-            let accept = |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
+            let accept =
+                |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
             bench.iter_batched(|| all.clone(), accept, BatchSize::LargeInput);
         });
     }
@@ -76,7 +99,8 @@ fn partial(criterion: &mut Criterion) {
         assert!(!request.full, "one new topic calls for a partial update");
         let one = response(std::iter::once((name, PARTITIONS_PER_TOPIC)));
         group.bench_function(BenchmarkId::from_parameter(partitions), |bench| {
-            let accept = |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
+            let accept =
+                |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
             bench.iter_batched(|| one.clone(), accept, BatchSize::LargeInput);
         });
     }

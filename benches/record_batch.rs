@@ -1,6 +1,11 @@
-//! Measures building a record batch: appending records, writing the header and CRC, and compressing.
+//! Measures building a record batch: appending records, writing the header and CRC, and
+//! compressing.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
+#![allow(
+    missing_docs,
+    clippy::unwrap_used,
+    reason = "criterion's macros make public items; a benchmark may panic"
+)]
 
 use std::hint::black_box;
 
@@ -18,7 +23,12 @@ fn filled(limit_bytes: usize, records: u64) -> BatchBuilder {
     let mut batch = BatchBuilder::new(limit_bytes, limit_bytes);
     for index in 0..records {
         assert!(
-            batch.try_append(index.cast_signed(), None, Some(black_box(&VALUE)), Headers::default()),
+            batch.try_append(
+                index.cast_signed(),
+                None,
+                Some(black_box(&VALUE)),
+                Headers::default()
+            ),
             "{records} records fit into {limit_bytes} bytes"
         );
     }
@@ -37,9 +47,15 @@ fn write(criterion: &mut Criterion) {
 fn finish(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("record_batch/finish_with_crc");
     for (name, limit_bytes, records) in SIZES {
-        group.throughput(Throughput::Bytes(filled(limit_bytes, records).bytes() as u64));
+        group.throughput(Throughput::Bytes(
+            filled(limit_bytes, records).bytes() as u64
+        ));
         group.bench_function(name, |bench| {
-            bench.iter_batched(|| filled(limit_bytes, records), |batch| batch.finish(None), BatchSize::LargeInput);
+            bench.iter_batched(
+                || filled(limit_bytes, records),
+                |batch| batch.finish(None),
+                BatchSize::LargeInput,
+            );
         });
     }
     group.finish();
@@ -48,13 +64,24 @@ fn finish(criterion: &mut Criterion) {
 /// Builds a 16 KiB batch of JSON orders, which have a realistic compression ratio.
 fn orders(codec: Codec) -> BatchBuilder {
     let mut batch = BatchBuilder::new(16_384, 16_384);
-    batch.pack_with(Packing { codec, expected_ratio: 1.0 });
+    batch.pack_with(Packing {
+        codec,
+        expected_ratio: 1.0,
+    });
     let order = |index: u64| {
         let random = index.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        format!(r#"{{"order":{index:08},"customer":"{random:016x}","amount":{:05},"currency":"EUR","state":"new"}}"#, random % 100_000)
+        format!(
+            r#"{{"order":{index:08},"customer":"{random:016x}","amount":{:05},"currency":"EUR","state":"new"}}"#,
+            random % 100_000
+        )
     };
     assert!(
-        (0..100).all(|index| batch.try_append(index as i64, None, Some(order(index).as_bytes()), Headers::default())),
+        (0..100).all(|index| batch.try_append(
+            index as i64,
+            None,
+            Some(order(index).as_bytes()),
+            Headers::default()
+        )),
         "100 orders fit into 16 KiB"
     );
     batch
@@ -71,7 +98,13 @@ fn compress(criterion: &mut Criterion) {
     ];
     for (name, codec) in codecs {
         group.throughput(Throughput::Bytes(orders(codec).plain_bytes() as u64));
-        group.bench_function(name, |bench| bench.iter_batched(|| orders(codec), |batch| batch.finish(None), BatchSize::LargeInput));
+        group.bench_function(name, |bench| {
+            bench.iter_batched(
+                || orders(codec),
+                |batch| batch.finish(None),
+                BatchSize::LargeInput,
+            )
+        });
     }
     group.finish();
 }

@@ -1,7 +1,11 @@
-//! Measures the overhead of the engine's recorder: observing deliveries, per batch and per record, and collecting the metrics once a
-//! second.
+//! Measures the overhead of the engine's recorder: observing deliveries, per batch and per record,
+//! and collecting the metrics once a second.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
+#![allow(
+    missing_docs,
+    clippy::unwrap_used,
+    reason = "criterion's macros make public items; a benchmark may panic"
+)]
 
 mod support;
 
@@ -30,18 +34,28 @@ const SERVICE_US: u64 = 2_500;
 const EVENTS_MAX: usize = 1_024;
 
 fn group() -> ProducerSpec {
-    let text = "name = 'bench'\n[[topic]]\nname = 'orders'\npartitions = 6\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['orders']\nrate = 'max'\n";
-    kafka_chaos::plan::read("bench", text).unwrap().plan.producers.remove(0)
+    let text = "name = 'bench'\n[[topic]]\nname = 'orders'\npartitions = 6\nreplication = \
+                1\n[[producers]]\nname = 'native'\ntopics = ['orders']\nrate = 'max'\n";
+    kafka_chaos::plan::read("bench", text)
+        .unwrap()
+        .plan
+        .producers
+        .remove(0)
 }
 
 fn recorders() -> (Arc<GroupRecorder>, ClientRecorder, EventSource) {
     let (events, source) = channel::channel(Moment(0), 0, EVENTS_MAX);
-    let group = Arc::new(GroupRecorder::native(&group(), events, Arc::new(Ledger::new(u64::MAX))));
+    let group = Arc::new(GroupRecorder::native(
+        &group(),
+        events,
+        Arc::new(Ledger::new(u64::MAX)),
+    ));
     let client = ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, Moment(0));
     (group, client, source)
 }
 
-/// Generates the acknowledged batches of a producer that sends continuously. Time advances with each batch, so latencies stay low.
+/// Generates the acknowledged batches of a producer that sends continuously. Time advances with
+/// each batch, so latencies stay low.
 struct Batches {
     records: u64,
     first: u64,
@@ -56,7 +70,11 @@ struct Acknowledged {
 
 impl Batches {
     fn of(records: u64) -> Self {
-        Self { records, first: 0, last_us: 86_400_000_000 }
+        Self {
+            records,
+            first: 0,
+            last_us: 86_400_000_000,
+        }
     }
 
     fn next(&mut self) -> Acknowledged {
@@ -65,16 +83,32 @@ impl Batches {
         self.last_us += self.records * SPACING_US;
         let tag = |index: u64| {
             let sent_at = Moment(first_us + index * SPACING_US);
-            RecordTag { mark: mark::pack(0, sent_at), number: self.first + index, sent_at }
+            RecordTag {
+                mark: mark::pack(0, sent_at),
+                number: self.first + index,
+                sent_at,
+            }
         };
-        Acknowledged { tags: (0..self.records).map(tag).collect(), at: Moment(self.last_us + SERVICE_US) }
+        Acknowledged {
+            tags: (0..self.records).map(tag).collect(),
+            at: Moment(self.last_us + SERVICE_US),
+        }
     }
 }
 
 fn report_delivery(client: &ClientRecorder, topic: &TopicName, batch: &Acknowledged) {
     let records = black_box(batch.tags.as_slice());
     let outcome = &Outcome::Ok { base_offset: 0 };
-    client.delivered(batch.at, &BatchDelivery { topic, partition: PartitionIndex(0), records, outcome, sends: 1 });
+    client.delivered(
+        batch.at,
+        &BatchDelivery {
+            topic,
+            partition: PartitionIndex(0),
+            records,
+            outcome,
+            sends: 1,
+        },
+    );
 }
 
 fn deliver(criterion: &mut Criterion) {
@@ -85,7 +119,11 @@ fn deliver(criterion: &mut Criterion) {
         let mut batches = Batches::of(records);
         benches.throughput(Throughput::Elements(records));
         benches.bench_function(BenchmarkId::from_parameter(records), |bench| {
-            bench.iter_batched_ref(|| batches.next(), |batch| report_delivery(&client, &topic, batch), BatchSize::LargeInput);
+            bench.iter_batched_ref(
+                || batches.next(),
+                |batch| report_delivery(&client, &topic, batch),
+                BatchSize::LargeInput,
+            );
         });
     }
     benches.finish();
@@ -96,8 +134,13 @@ fn take_second(criterion: &mut Criterion) {
     let topic = support::broker::topic();
     let mut batches = Batches::of(RECORDS_MAX);
     criterion.bench_function("recorder/take_second", |bench| {
-        // Each call drains everything recorded so far, so the setup must run before every iteration.
-        bench.iter_batched(|| report_delivery(&client, &topic, &batches.next()), |()| group.take_second(0), BatchSize::PerIteration);
+        // Each call drains everything recorded so far, so the setup must run before every
+        // iteration.
+        bench.iter_batched(
+            || report_delivery(&client, &topic, &batches.next()),
+            |()| group.take_second(0),
+            BatchSize::PerIteration,
+        );
     });
 }
 

@@ -1,10 +1,15 @@
-//! Measures the send path: partitioning and appending a 100-byte record, and sending through a producer whose driver and in-memory broker
-//! run on the same thread.
+//! Measures the send path: partitioning and appending a 100-byte record, and sending through a
+//! producer whose driver and in-memory broker run on the same thread.
 //!
-//! The time per record is `time` divided by the number of elements. A producer iteration ends when its last `send` call returns, without
-//! waiting for the acknowledgement, so the driver's remaining work is counted in the next iteration.
+//! The time per record is `time` divided by the number of elements. A producer iteration ends when
+//! its last `send` call returns, without waiting for the acknowledgement, so the driver's remaining
+//! work is counted in the next iteration.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
+#![allow(
+    missing_docs,
+    clippy::unwrap_used,
+    reason = "criterion's macros make public items; a benchmark may panic"
+)]
 
 mod support;
 
@@ -34,7 +39,9 @@ const BATCH_BYTES: [(&str, usize); 2] = [("16_KiB_batches", 16_384), ("1_MB_batc
 
 fn choose_partition(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("send_path/partition_of_key");
-    group.bench_function("8_bytes", |bench| bench.iter(|| partition_of_key(black_box(b"key-1234"), 6)));
+    group.bench_function("8_bytes", |bench| {
+        bench.iter(|| partition_of_key(black_box(b"key-1234"), 6))
+    });
     group.finish();
 }
 
@@ -51,7 +58,11 @@ fn append(criterion: &mut Criterion) {
         group.bench_function(name, |bench| {
             bench.iter(|| {
                 for sequence in 0..RECORDS {
-                    let tag = RecordTag { mark: sequence, number: sequence, sent_at: Moment(1) };
+                    let tag = RecordTag {
+                        mark: sequence,
+                        number: sequence,
+                        sent_at: Moment(1),
+                    };
                     let record = Append {
                         topic: &topic,
                         partition: None,
@@ -62,7 +73,10 @@ fn append(criterion: &mut Criterion) {
                         tag,
                     };
                     let appended = accumulator.append(&record, &view, None, Moment(1), &mut random);
-                    assert!(matches!(appended, Appended::Done { .. }), "there is memory for one iteration");
+                    assert!(
+                        matches!(appended, Appended::Done { .. }),
+                        "there is memory for one iteration"
+                    );
                 }
                 for batch in accumulator.take_all() {
                     accumulator.memory.give_back(batch.reserved_bytes);
@@ -91,15 +105,31 @@ async fn send(producer: &Producer, clock: &Clock) {
         let end = RECORDS.min(sequence + RECORDS_PER_BURST as u64);
         producer.fill_open_batch(now, &topic, VALUE.len(), |mut batch| {
             while sequence < end && batch.has_room() {
-                batch.append(1, &VALUE, RecordTag { mark: sequence, number: sequence, sent_at: now });
+                batch.append(
+                    1,
+                    &VALUE,
+                    RecordTag {
+                        mark: sequence,
+                        number: sequence,
+                        sent_at: now,
+                    },
+                );
                 sequence += 1;
             }
         });
         if sequence < end {
             let value = Some(&VALUE[..]);
             let headers = Headers::default();
-            let record =
-                Record { topic: &topic, partition: None, key: None, value, headers, timestamp_ms: 1, mark: sequence, number: sequence };
+            let record = Record {
+                topic: &topic,
+                partition: None,
+                key: None,
+                value,
+                headers,
+                timestamp_ms: 1,
+                mark: sequence,
+                number: sequence,
+            };
             let sent = producer.burst()(now, &record);
             match sent {
                 Ok(()) => {}
@@ -119,15 +149,32 @@ fn producer(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("send_path/producer");
     group.throughput(Throughput::Elements(RECORDS));
     for (name, batch_bytes) in BATCH_BYTES {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         let clock = Clock::real();
         let properties = BTreeMap::from([("batch.size".to_owned(), batch_bytes.to_string())]);
         let config = ProducerConfig::from_properties(&properties).unwrap();
-        let connector = support::broker::InMemory { partitions: PARTITIONS };
+        let connector = support::broker::InMemory {
+            partitions: PARTITIONS,
+        };
         let bootstrap = support::broker::bootstrap();
-        let make = async { Producer::start_with(connector, config, bootstrap, "bench", clock.clone(), 1, Arc::new(NoopObserver)) };
+        let make = async {
+            Producer::start_with(
+                connector,
+                config,
+                bootstrap,
+                "bench",
+                clock.clone(),
+                1,
+                Arc::new(NoopObserver),
+            )
+        };
         let producer = runtime.block_on(make);
-        group.bench_function(name, |bench| bench.iter(|| runtime.block_on(send(&producer, &clock))));
+        group.bench_function(name, |bench| {
+            bench.iter(|| runtime.block_on(send(&producer, &clock)))
+        });
     }
     group.finish();
 }

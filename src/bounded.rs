@@ -1,7 +1,8 @@
 //! Bounds the stack, memory and time of the libraries that parse users' files.
 //!
-//! A process cannot recover from a stack overflow or a failed allocation. So [`try_first`] lets a child process do the same work within
-//! limits, and the caller repeats it only if the child has survived.
+//! A process cannot recover from a stack overflow or a failed allocation. So [`try_first`] lets a
+//! child process do the same work within limits, and the caller repeats it only if the child has
+//! survived.
 
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt as _;
@@ -58,7 +59,11 @@ pub(crate) enum Failure {
 impl Failure {
     /// Any other error is left for the caller to find again.
     pub(crate) fn exceeded(self) -> Option<String> {
-        if let Self::Exceeded(why) = self { Some(why) } else { None }
+        if let Self::Exceeded(why) = self {
+            Some(why)
+        } else {
+            None
+        }
     }
 }
 
@@ -75,24 +80,54 @@ const OUT_OF_MEMORY: i32 = 4;
 
 /// Returns whether the task was tried, which needs [`OWN_PROGRAM`].
 pub(crate) fn try_first(task: &Task) -> Result<bool, Failure> {
-    let Some(program) = OWN_PROGRAM.get() else { return Ok(false) };
-    let failed = |doing: &str, error| Failure::Exceeded(format!("cannot {doing} {} to check it: {error}", program.display()));
+    let Some(program) = OWN_PROGRAM.get() else {
+        return Ok(false);
+    };
+    let failed = |doing: &str, error| {
+        Failure::Exceeded(format!(
+            "cannot {doing} {} to check it: {error}",
+            program.display()
+        ))
+    };
     let mut command = Command::new(program);
     // In its own group, Ctrl-C does not make it look like a crash.
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
-    command.args(COMMAND).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(COMMAND)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| failed("start", error))?;
     // A child that has not got the whole task fails, and its own end is the better explanation.
-    let _ = child.stdin.take().map(|mut input| input.write_all(&serde_json::to_vec(task)?));
-    outcome(&child.wait_with_output().map_err(|error| failed("wait for", error))?).map(|()| true)
+    let _ = child
+        .stdin
+        .take()
+        .map(|mut input| input.write_all(&serde_json::to_vec(task)?));
+    outcome(
+        &child
+            .wait_with_output()
+            .map_err(|error| failed("wait for", error))?,
+    )
+    .map(|()| true)
 }
 
 fn outcome(output: &Output) -> Result<(), Failure> {
     let errors = String::from_utf8_lossy(&output.stderr);
-    let unchecked = |why: &str| Err(Failure::Exceeded(format!("the child process that checks it {why}")));
-    let limit = match (output.status.code(), output.status.signal().and_then(Signal::from_named_raw)) {
+    let unchecked = |why: &str| {
+        Err(Failure::Exceeded(format!(
+            "the child process that checks it {why}"
+        )))
+    };
+    let limit = match (
+        output.status.code(),
+        output.status.signal().and_then(Signal::from_named_raw),
+    ) {
         (Some(0), _) => return Ok(()),
-        (Some(INVALID), _) => return Err(Failure::Invalid(String::from_utf8_lossy(&output.stdout).into_owned())),
+        (Some(INVALID), _) => {
+            return Err(Failure::Invalid(
+                String::from_utf8_lossy(&output.stdout).into_owned(),
+            ));
+        }
         (Some(OUT_OF_TIME), _) => format!("{} s of CPU time", TIME_MAX.as_secs()),
         (code, _) if code == Some(OUT_OF_MEMORY) || errors.contains("memory allocation") => {
             format!("{} MiB of memory", MEMORY_BYTES_MAX >> 20)
@@ -102,15 +137,39 @@ fn outcome(output: &Output) -> Result<(), Failure> {
             return unchecked(&format!(
                 "failed ({}): {}",
                 output.status,
-                errors.lines().last().unwrap_or_default().trim_start_matches("error: ")
+                errors
+                    .lines()
+                    .last()
+                    .unwrap_or_default()
+                    .trim_start_matches("error: ")
             ));
         }
-        (_, Some(Signal::KILL | Signal::TERM | Signal::HUP | Signal::INT | Signal::XCPU | Signal::XFSZ)) => {
-            return unchecked(&format!("was killed ({})\n  check the machine's free memory, and `ulimit -a`", output.status));
+        (
+            _,
+            Some(
+                Signal::KILL
+                | Signal::TERM
+                | Signal::HUP
+                | Signal::INT
+                | Signal::XCPU
+                | Signal::XFSZ,
+            ),
+        ) => {
+            return unchecked(&format!(
+                "was killed ({})\n  check the machine's free memory, and `ulimit -a`",
+                output.status
+            ));
         }
-        _ => return Err(Failure::Exceeded(format!("it crashed its parser ({})\n  {HINT}", output.status))),
+        _ => {
+            return Err(Failure::Exceeded(format!(
+                "it crashed its parser ({})\n  {HINT}",
+                output.status
+            )));
+        }
     };
-    Err(Failure::Exceeded(format!("it exceeds the parser's limit of {limit}\n  {HINT}")))
+    Err(Failure::Exceeded(format!(
+        "it exceeds the parser's limit of {limit}\n  {HINT}"
+    )))
 }
 
 const HINT: &str = "look for a cycle of references, deep nesting, or references that multiply";
@@ -119,19 +178,34 @@ const HINT: &str = "look for a cycle of references, deep nesting, or references 
 pub(crate) fn serve(work: fn(Task) -> Result<(), String>) -> std::io::Result<()> {
     let parent = std::os::unix::process::parent_id();
     let task = serde_json::from_reader(std::io::stdin().lock())?;
-    setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;
+    setrlimit(
+        Resource::Core,
+        Rlimit {
+            current: Some(0),
+            maximum: Some(0),
+        },
+    )?;
     LIMITS.get_or_init(Mutex::default);
-    let worker = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || work(task))?;
+    let worker = std::thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(move || work(task))?;
     while !worker.is_finished() {
         match limits().and_then(|limits| *limits) {
             _ if std::os::unix::process::parent_id() != parent => return Ok(()),
             Some(limits) if cpu_time() > limits.cpu_time => std::process::exit(OUT_OF_TIME),
-            Some(limits) if resident_bytes() > limits.resident_bytes => std::process::exit(OUT_OF_MEMORY),
+            Some(limits) if resident_bytes() > limits.resident_bytes => {
+                std::process::exit(OUT_OF_MEMORY)
+            }
             _ => {}
         }
         std::thread::sleep(POLL_INTERVAL);
     }
-    let Err(why) = worker.join().map_err(|_| std::io::Error::other("the parser panicked"))? else { return Ok(()) };
+    let Err(why) = worker
+        .join()
+        .map_err(|_| std::io::Error::other("the parser panicked"))?
+    else {
+        return Ok(());
+    };
     let mut out = std::io::stdout();
     out.write_all(why.as_bytes()).and_then(|()| out.flush())?;
     std::process::exit(INVALID)
@@ -140,7 +214,10 @@ pub(crate) fn serve(work: fn(Task) -> Result<(), String>) -> std::io::Result<()>
 /// In the child, applies the limits to this work.
 pub(crate) fn limited<T>(work: impl FnOnce() -> T) -> T {
     if let Some(mut limits) = limits() {
-        *limits = Some(Limits { cpu_time: cpu_time() + TIME_MAX, resident_bytes: resident_bytes() + MEMORY_BYTES_MAX });
+        *limits = Some(Limits {
+            cpu_time: cpu_time() + TIME_MAX,
+            resident_bytes: resident_bytes() + MEMORY_BYTES_MAX,
+        });
     }
     let outcome = work();
     if let Some(mut limits) = limits() {
@@ -166,13 +243,20 @@ fn limits() -> Option<MutexGuard<'static, Option<Limits>>> {
 }
 
 fn cpu_time() -> Duration {
-    clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
+    clock_gettime(ClockId::ProcessCPUTime)
+        .try_into()
+        .unwrap_or_default()
 }
 
 /// 0 without `/proc`, where only the time limit bounds the memory.
 fn resident_bytes() -> u64 {
     let sizes = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    sizes.split(' ').nth(1).and_then(|pages| pages.parse().ok()).unwrap_or(0) * rustix::param::page_size() as u64
+    sizes
+        .split(' ')
+        .nth(1)
+        .and_then(|pages| pages.parse().ok())
+        .unwrap_or(0)
+        * rustix::param::page_size() as u64
 }
 
 #[cfg(test)]
@@ -190,12 +274,28 @@ mod tests {
                 "error: Resource temporarily unavailable\n",
                 "the child process that checks it failed (exit status: 1): Resource temp",
             ),
-            (9, "", "the child process that checks it was killed (signal: 9"),
-            (1 << 8, "thread panicked at a.rs\nerror: the parser panicked\n", "it crashed its parser (exit status: 1)"),
+            (
+                9,
+                "",
+                "the child process that checks it was killed (signal: 9",
+            ),
+            (
+                1 << 8,
+                "thread panicked at a.rs\nerror: the parser panicked\n",
+                "it crashed its parser (exit status: 1)",
+            ),
             (11, "", "it crashed its parser (signal: 11"),
-            (6, "fatal runtime error: stack overflow", "it exceeds the parser's limit of 4 MiB of stack"),
+            (
+                6,
+                "fatal runtime error: stack overflow",
+                "it exceeds the parser's limit of 4 MiB of stack",
+            ),
         ] {
-            let output = Output { status: ExitStatus::from_raw(status), stdout: Vec::new(), stderr: errors.into() };
+            let output = Output {
+                status: ExitStatus::from_raw(status),
+                stdout: Vec::new(),
+                stderr: errors.into(),
+            };
             let message = outcome(&output).unwrap_err().exceeded().unwrap();
             assert!(message.starts_with(expected), "{message}");
         }

@@ -1,7 +1,8 @@
 //! The only module that reads the time.
 //!
-//! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through [`Clock::instant_of`]. The real clock reads tokio's, so
-//! that tokio's paused time drives it in tests.
+//! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through
+//! [`Clock::instant_of`]. The real clock reads tokio's, so that tokio's paused time drives it in
+//! tests.
 
 pub(crate) mod as_micros;
 #[cfg(test)]
@@ -13,8 +14,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) const SECOND_US: i64 = 1_000_000;
 
-/// A point on the process's monotonic clock, in microseconds since the clock was created. It includes a fixed offset, so that subtracting a
-/// configured age never underflows.
+/// A point on the process's monotonic clock, in microseconds since the clock was created. It
+/// includes a fixed offset, so that subtracting a configured age never underflows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(pub u64);
 
@@ -77,24 +78,41 @@ enum Source {
 impl Clock {
     /// The machine's clock.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "this is the one place that reads time"
+    )]
     pub fn real() -> Self {
-        Self(Source::Real { origin: tokio::time::Instant::now(), wall_origin: SystemTime::now() })
+        Self(Source::Real {
+            origin: tokio::time::Instant::now(),
+            wall_origin: SystemTime::now(),
+        })
     }
 
     /// A clock that moves only by [`Clock::advance`]; for tests of pure code.
     #[cfg(test)]
     pub(crate) fn manual() -> Self {
-        Self(Source::Manual(std::sync::Arc::new(AtomicU64::new(FIRST_READING_US))))
+        Self(Source::Manual(std::sync::Arc::new(AtomicU64::new(
+            FIRST_READING_US,
+        ))))
     }
 
     /// The current moment.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "this is the one place that reads time"
+    )]
     pub fn now(&self) -> Moment {
         match &self.0 {
             Source::Real { origin, .. } => Moment(
-                FIRST_READING_US + u64::try_from(tokio::time::Instant::now().duration_since(*origin).as_micros()).unwrap_or(u64::MAX),
+                FIRST_READING_US
+                    + u64::try_from(
+                        tokio::time::Instant::now()
+                            .duration_since(*origin)
+                            .as_micros(),
+                    )
+                    .unwrap_or(u64::MAX),
             ),
             Source::Manual(at) => Moment(at.load(Ordering::Relaxed)),
         }
@@ -115,7 +133,9 @@ impl Clock {
     #[must_use]
     pub fn instant_of(&self, moment: Moment) -> tokio::time::Instant {
         match &self.0 {
-            Source::Real { origin, .. } => *origin + Duration::from_micros(moment.0.saturating_sub(FIRST_READING_US)),
+            Source::Real { origin, .. } => {
+                *origin + Duration::from_micros(moment.0.saturating_sub(FIRST_READING_US))
+            }
             Source::Manual(_) => panic!("a manual clock cannot be slept on"),
         }
     }
@@ -128,32 +148,41 @@ impl Clock {
         }
     }
 
-    /// Wall-clock time of a moment, for display and for correlation with broker logs. It is derived from one reading at the start, so later
-    /// steps of the system clock do not affect it.
+    /// Wall-clock time of a moment, for display and for correlation with broker logs. It is derived
+    /// from one reading at the start, so later steps of the system clock do not affect it.
     #[must_use]
     pub fn wall_time_of(&self, moment: Moment) -> SystemTime {
         match &self.0 {
-            Source::Real { wall_origin, .. } => *wall_origin + Duration::from_micros(moment.0.saturating_sub(FIRST_READING_US)),
+            Source::Real { wall_origin, .. } => {
+                *wall_origin + Duration::from_micros(moment.0.saturating_sub(FIRST_READING_US))
+            }
             Source::Manual(_) => UNIX_EPOCH + Duration::from_micros(moment.0),
         }
     }
 
-    /// How far the system clock is ahead of [`Self::wall_time_of`], in microseconds: the sum of its steps and drift since this clock was
-    /// created.
-    #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
+    /// How far the system clock is ahead of [`Self::wall_time_of`], in microseconds: the sum of its
+    /// steps and drift since this clock was created.
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "this is the one place that reads time"
+    )]
     pub(crate) fn wall_set_by_us(&self) -> i64 {
         if let Source::Manual(_) = &self.0 {
             return 0;
         }
         let expected = self.wall_time_of(self.now());
         let micros = |span: Duration| i64::try_from(span.as_micros()).unwrap_or(i64::MAX);
-        SystemTime::now().duration_since(expected).map_or_else(|behind| -micros(behind.duration()), micros)
+        SystemTime::now()
+            .duration_since(expected)
+            .map_or_else(|behind| -micros(behind.duration()), micros)
     }
 
     /// Wall-clock time since the Unix epoch; zero if the system clock is set before that.
     #[must_use]
     pub fn unix_time_of(&self, moment: Moment) -> Duration {
-        self.wall_time_of(moment).duration_since(UNIX_EPOCH).unwrap_or_default()
+        self.wall_time_of(moment)
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
     }
 
     /// [`Self::unix_time_of`] in microseconds.

@@ -18,7 +18,11 @@ pub fn grouped(count: u64) -> String {
 
 /// `1 topic`, `6,000 partitions`.
 pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
+    format!(
+        "{} {noun}{}",
+        grouped(count as u64),
+        if count == 1 { "" } else { "s" }
+    )
 }
 
 /// Bytes in decimal units: `412 B`, `3.4 kB`, `40.0 MB`.
@@ -33,7 +37,11 @@ pub(crate) fn bytes(bytes: u64) -> String {
 }
 
 pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+    items
+        .into_iter()
+        .map(|item| item.to_string())
+        .collect::<Vec<_>>()
+        .join(separator)
 }
 
 /// `1`, `1 and 2`, `1, 2 and 3`.
@@ -48,7 +56,9 @@ pub(crate) fn listed<T: std::fmt::Display>(items: &[T]) -> String {
 /// The text with its first letter in upper case.
 pub(crate) fn capitalize(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+    letters.next().map_or_else(String::new, |first| {
+        first.to_uppercase().chain(letters).collect()
+    })
 }
 
 /// Two lower-case hexadecimal digits for each byte.
@@ -58,7 +68,11 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// `broker 1`, or `brokers 1 and 2`.
 pub(crate) fn named<T: std::fmt::Display>(noun: &str, items: &[T]) -> String {
-    format!("{noun}{} {}", if items.len() == 1 { "" } else { "s" }, listed(items))
+    format!(
+        "{noun}{} {}",
+        if items.len() == 1 { "" } else { "s" },
+        listed(items)
+    )
 }
 
 pub(crate) fn shell_quote(word: &str) -> String {
@@ -74,7 +88,12 @@ pub(crate) fn url_segment(name: &str) -> String {
 /// A duration in seconds with one decimal, without its unit.
 pub(crate) fn seconds(us: i64) -> String {
     let tenths = (us + 50_000).div_euclid(100_000);
-    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+    format!(
+        "{}{}.{}",
+        if tenths < 0 { "-" } else { "" },
+        tenths.abs() / 10,
+        tenths.abs() % 10
+    )
 }
 
 /// A span given in milliseconds: `0`, `830 ms`, `9.24 s`, `13.2 s`, `125 s`.
@@ -112,7 +131,12 @@ mod tests {
 
     #[test]
     fn thousands_are_separated() {
-        for (count, text) in [(0, "0"), (999, "999"), (1_000, "1,000"), (12_345_678, "12,345,678")] {
+        for (count, text) in [
+            (0, "0"),
+            (999, "999"),
+            (1_000, "1,000"),
+            (12_345_678, "12,345,678"),
+        ] {
             assert_eq!(grouped(count), text);
         }
     }
@@ -122,19 +146,30 @@ mod tests {
         for word in ["plans/a-b_c.toml", "a.b=1,2", "--flag=value"] {
             assert_eq!(shell_quote(word), word);
         }
-        assert_eq!(["", "a b", "$HOME", "it's"].map(shell_quote), ["''", "'a b'", "'$HOME'", r"'it'\''s'"]);
+        assert_eq!(
+            ["", "a b", "$HOME", "it's"].map(shell_quote),
+            ["''", "'a b'", "'$HOME'", r"'it'\''s'"]
+        );
     }
 
     #[test]
     fn a_name_is_one_url_segment() {
-        for (name, address) in [("007-600s", "007-600s"), ("a b/c", "a%20b%2Fc"), ("é?#", "%C3%A9%3F%23"), ("v1.2:3%", "v1.2%3A3%25")] {
+        for (name, address) in [
+            ("007-600s", "007-600s"),
+            ("a b/c", "a%20b%2Fc"),
+            ("é?#", "%C3%A9%3F%23"),
+            ("v1.2:3%", "v1.2%3A3%25"),
+        ] {
             assert_eq!(url_segment(name), address);
         }
     }
 
     #[test]
     fn bytes_have_their_unit() {
-        assert_eq!([12, 3_456, 40_049_000, 7_000_000_000].map(bytes), ["12 B", "3.4 kB", "40.0 MB", "7.0 GB"]);
+        assert_eq!(
+            [12, 3_456, 40_049_000, 7_000_000_000].map(bytes),
+            ["12 B", "3.4 kB", "40.0 MB", "7.0 GB"]
+        );
     }
 
     #[test]
@@ -154,7 +189,14 @@ mod tests {
         for (ms, text) in table {
             assert_eq!(span_ms(ms), text, "{ms}");
         }
-        let table = [(0, "0"), (830, "830 us"), (2_346, "2.35 ms"), (45_678, "45.7 ms"), (123_456, "123 ms"), (1_240_000, "1.24 s")];
+        let table = [
+            (0, "0"),
+            (830, "830 us"),
+            (2_346, "2.35 ms"),
+            (45_678, "45.7 ms"),
+            (123_456, "123 ms"),
+            (1_240_000, "1.24 s"),
+        ];
         for (us, text) in table {
             assert_eq!(span_us(us), text, "{us}");
         }
@@ -162,6 +204,9 @@ mod tests {
 
     #[test]
     fn run_times_have_their_unit() {
-        assert_eq!([-1_940, 0, 12_049].map(moment_ms), ["-1.9 s", "0.0 s", "12.0 s"]);
+        assert_eq!(
+            [-1_940, 0, 12_049].map(moment_ms),
+            ["-1.9 s", "0.0 s", "12.0 s"]
+        );
     }
 }

@@ -10,21 +10,32 @@ pub(crate) fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8
     let mut bytes = Vec::new();
     reader.take(bytes_max + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > bytes_max {
-        let limit = if bytes_max.is_multiple_of(1 << 20) { format!("{} MiB", bytes_max >> 20) } else { format!("{bytes_max} bytes") };
+        let limit = if bytes_max.is_multiple_of(1 << 20) {
+            format!("{} MiB", bytes_max >> 20)
+        } else {
+            format!("{bytes_max} bytes")
+        };
         return Err(io::Error::other(format!("it exceeds the limit of {limit}")));
     }
     Ok(bytes)
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes the mark, and keeps the line ends.
+/// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes the
+/// mark, and keeps the line ends.
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
     let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
     // UTF-32, UTF-16 without a mark and some key stores decode without an error, but to nonsense.
     if text.contains('\0') {
-        return Err(io::Error::other("it is binary, or in UTF-32, or in UTF-16 without a byte order mark; name a text file in UTF-8"));
+        return Err(io::Error::other(
+            "it is binary, or in UTF-32, or in UTF-16 without a byte order mark; name a text file \
+             in UTF-8",
+        ));
     }
     if is_malformed {
-        return Err(io::Error::other(format!("it is not valid {}; save it as UTF-8", encoding.name())));
+        return Err(io::Error::other(format!(
+            "it is not valid {}; save it as UTF-8",
+            encoding.name()
+        )));
     }
     Ok(text.into_owned())
 }
@@ -40,11 +51,21 @@ pub(crate) enum WriteMode {
     PrivateAndSynced,
 }
 
-/// Replaces a file atomically: a reader gets the former content or the new one, even if this process is killed.
+/// Replaces a file atomically: a reader gets the former content or the new one, even if this
+/// process is killed.
 pub(crate) fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
     let partial = partial_path(path);
-    let permissions = if mode == WriteMode::PrivateAndSynced { 0o600 } else { 0o666 };
-    let mut file = File::options().write(true).create(true).truncate(true).mode(permissions).open(&partial)?;
+    let permissions = if mode == WriteMode::PrivateAndSynced {
+        0o600
+    } else {
+        0o666
+    };
+    let mut file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(permissions)
+        .open(&partial)?;
     file.write_all(content)?;
     match mode {
         WriteMode::Ordinary => {}
@@ -54,7 +75,8 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Resul
     fs::rename(partial, path)
 }
 
-/// The temporary file of [`replace`]. Its name is fixed, so that one left by a killed process is reused or can be removed.
+/// The temporary file of [`replace`]. Its name is fixed, so that one left by a killed process is
+/// reused or can be removed.
 pub(crate) fn partial_path(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(".part");
@@ -68,16 +90,28 @@ mod tests {
     #[test]
     fn a_read_may_reach_its_limit_but_not_exceed_it() {
         assert_eq!(read_up_to(&b"abc"[..], 3).unwrap(), b"abc");
-        assert_eq!(read_up_to(&b"abcd"[..], 3).unwrap_err().to_string(), "it exceeds the limit of 3 bytes");
-        assert_eq!(read_up_to(io::repeat(0), 1 << 20).unwrap_err().to_string(), "it exceeds the limit of 1 MiB");
+        assert_eq!(
+            read_up_to(&b"abcd"[..], 3).unwrap_err().to_string(),
+            "it exceeds the limit of 3 bytes"
+        );
+        assert_eq!(
+            read_up_to(io::repeat(0), 1 << 20).unwrap_err().to_string(),
+            "it exceeds the limit of 1 MiB"
+        );
     }
 
     #[test]
     fn utf8_and_utf16_with_a_byte_order_mark_give_the_same_text() {
         let text = "a=ä😀\r\n";
         let marked = format!("\u{feff}{text}");
-        let utf16 = |to_bytes: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(to_bytes));
-        for bytes in [text.as_bytes(), marked.as_bytes(), &utf16(u16::to_le_bytes), &utf16(u16::to_be_bytes)] {
+        let utf16 =
+            |to_bytes: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(to_bytes));
+        for bytes in [
+            text.as_bytes(),
+            marked.as_bytes(),
+            &utf16(u16::to_le_bytes),
+            &utf16(u16::to_be_bytes),
+        ] {
             assert_eq!(decode(bytes).unwrap(), text);
         }
     }
@@ -100,10 +134,16 @@ mod tests {
     fn a_replaced_file_has_its_mode_and_leaves_no_other_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.json");
-        for (content, mode, permissions) in [("private", WriteMode::PrivateAndSynced, 0o600), ("public", WriteMode::Public, 0o644)] {
+        for (content, mode, permissions) in [
+            ("private", WriteMode::PrivateAndSynced, 0o600),
+            ("public", WriteMode::Public, 0o644),
+        ] {
             replace(&path, content.as_bytes(), mode).unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), content);
-            assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, permissions);
+            assert_eq!(
+                path.metadata().unwrap().permissions().mode() & 0o777,
+                permissions
+            );
             assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
         }
     }

@@ -1,4 +1,5 @@
-//! Identifiers shared by all modules. Each has its own type, so that a broker id cannot be mistaken for a partition index.
+//! Identifiers shared by all modules. Each has its own type, so that a broker id cannot be mistaken
+//! for a partition index.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -9,7 +10,8 @@ use serde::{Deserialize, Serialize};
 /// The values of `security.protocol`.
 pub(crate) const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
-/// How long a JVM caches a name's addresses, in seconds, and its default. A negative value means forever.
+/// How long a JVM caches a name's addresses, in seconds, and its default. A negative value means
+/// forever.
 pub(crate) const DNS_CACHE_TTL: &str = "networkaddress.cache.ttl";
 pub(crate) const DNS_CACHE_SECONDS: u64 = 30;
 
@@ -17,13 +19,38 @@ pub(crate) fn security_protocol(has_tls: bool, has_sasl: bool) -> &'static str {
     SECURITY_PROTOCOLS[2 * usize::from(has_sasl) + usize::from(has_tls)]
 }
 
-/// `node.id` of a Kafka node: a broker, a controller or both. Bootstrap entries have negative ids (-1, -2, ...), as in the Java client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+/// `node.id` of a Kafka node: a broker, a controller or both. Bootstrap entries have negative ids
+/// (-1, -2, ...), as in the Java client.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
 #[serde(transparent)]
 pub struct BrokerId(pub i32);
 
 /// Index of a partition within its topic, from 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
 #[serde(transparent)]
 pub struct PartitionIndex(pub i32);
 
@@ -59,7 +86,9 @@ impl fmt::Display for TopicName {
 }
 
 /// One partition of one topic, written `topic/partition` in plans and reports.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
+)]
 #[display("{topic}/{partition}")]
 pub struct TopicPartition {
     /// The topic's name.
@@ -79,12 +108,27 @@ pub struct TopicId(pub uuid::Uuid);
 pub struct LeaderEpoch(pub i32);
 
 /// A client's own count of accepted metadata changes; not comparable between clients.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct UpdateVersion(pub u64);
 
-/// Identifies an idempotent producer to brokers (KIP-98). The epoch increases whenever sequence numbers restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+/// Identifies an idempotent producer to brokers (KIP-98). The epoch increases whenever sequence
+/// numbers restart.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
 #[display("{id} in epoch {epoch}")]
 pub struct ProducerIdAndEpoch {
     /// The id, from 0.
@@ -105,8 +149,21 @@ impl ProducerIdAndEpoch {
 #[serde(transparent)]
 pub struct ProducerIndex(pub u32);
 
-/// Number of a step that ran, from 1 in firing order. Children of `rolling` and `repeat` have their own numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+/// Number of a step that ran, from 1 in firing order. Children of `rolling` and `repeat` have their
+/// own numbers.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
 #[serde(transparent)]
 pub struct StepNumber(pub u32);
 
@@ -123,7 +180,10 @@ impl HostPort {
     /// A listener's address from its parts.
     #[must_use]
     pub fn new(host: &str, port: u16) -> Self {
-        Self { host: Arc::from(host), port }
+        Self {
+            host: Arc::from(host),
+            port,
+        }
     }
 }
 
@@ -135,7 +195,11 @@ impl From<SocketAddr> for HostPort {
 
 impl fmt::Display for HostPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.host.contains(':') { write!(f, "[{}]:{}", self.host, self.port) } else { write!(f, "{}:{}", self.host, self.port) }
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
+        }
     }
 }
 
@@ -149,15 +213,16 @@ pub(crate) enum GroupProtocol {
     Share,
 }
 
-/// What an application's process is doing when it sends a request. The first one that applies counts.
+/// What an application's process is doing when it sends a request. The first one that applies
+/// counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ClientPhase {
     Shutdown,
     StartUp,
     Rebalance,
-    /// A Produce request repeats records of the request that fired the rule named in `after`. Only that rule can detect this, so it is
-    /// never the phase of a process.
+    /// A Produce request repeats records of the request that fired the rule named in `after`. Only
+    /// that rule can detect this, so it is never the phase of a process.
     Retry,
     /// From the firing of a rule until the application works again.
     Recovery,
@@ -187,13 +252,16 @@ pub(crate) enum Precondition {
     ConsumerMember,
     /// OffsetFetch that waits for the offsets of open transactions.
     StableOffsets,
-    /// Fetch from version 6. Earlier versions get NOT_LEADER_OR_FOLLOWER instead of KAFKA_STORAGE_ERROR.
+    /// Fetch from version 6. Earlier versions get NOT_LEADER_OR_FOLLOWER instead of
+    /// KAFKA_STORAGE_ERROR.
     StorageErrors,
-    /// TxnOffsetCommit from version 2. Earlier versions get COORDINATOR_NOT_AVAILABLE instead of COORDINATOR_LOAD_IN_PROGRESS.
+    /// TxnOffsetCommit from version 2. Earlier versions get COORDINATOR_NOT_AVAILABLE instead of
+    /// COORDINATOR_LOAD_IN_PROGRESS.
     LoadingErrors,
 }
 
-/// Something that decides whether a client gets a working connection to a broker. Events and histories hold these names.
+/// Something that decides whether a client gets a working connection to a broker. Events and
+/// histories hold these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum AccessEvent {
@@ -210,15 +278,32 @@ pub(crate) enum AccessEvent {
     ExpiredToken,
     /// The server could not check any credentials.
     LoginFailed,
-    /// The client got a certificate from a new CA, and closed the connection before its first request.
+    /// The client got a certificate from a new CA, and closed the connection before its first
+    /// request.
     UntrustedCertificate,
     /// A connection has had its first response after the handshakes.
     Served,
 }
 
 impl ClientPhase {
-    pub(crate) const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
-    const ALL: [Self; 7] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Retry, Self::Recovery, Self::Transaction, Self::Steady];
+    pub(crate) const NAMES: [&str; 7] = [
+        "shutdown",
+        "start-up",
+        "rebalance",
+        "retry",
+        "recovery",
+        "transaction",
+        "steady",
+    ];
+    const ALL: [Self; 7] = [
+        Self::Shutdown,
+        Self::StartUp,
+        Self::Rebalance,
+        Self::Retry,
+        Self::Recovery,
+        Self::Transaction,
+        Self::Steady,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         Self::NAMES[self as usize]
@@ -232,5 +317,8 @@ impl ClientPhase {
 /// For tests: a partition of the topic `orders`.
 #[cfg(test)]
 pub(crate) fn orders(partition: i32) -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
+    TopicPartition {
+        topic: "orders".into(),
+        partition: PartitionIndex(partition),
+    }
 }

@@ -1,8 +1,9 @@
-//! `chaos` runs load and faults against real Kafka brokers. It shows what clients lose when the cluster changes, for how long, and which
-//! layer delays the change.
+//! `chaos` runs load and faults against real Kafka brokers. It shows what clients lose when the
+//! cluster changes, for how long, and which layer delays the change.
 //!
-//! This library is internal to the program. An item is public only if a test, a benchmark or a tool uses it, and any of them can change.
-//! `docs/architecture.md` describes the modules and their order.
+//! This library is internal to the program. An item is public only if a test, a benchmark or a tool
+//! uses it, and any of them can change. `docs/architecture.md` describes the modules and their
+//! order.
 
 pub mod analyze;
 pub mod audit;

@@ -1,6 +1,7 @@
 //! Sorting and collecting that compile quickly, for code that does not run for each record.
 //!
-//! The standard library compiles its whole sort again for every closure, and for every `collect()` into a B-tree, which sorts first.
+//! The standard library compiles its whole sort again for every closure, and for every `collect()`
+//! into a B-tree, which sorts first.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,12 +17,17 @@ pub(crate) trait Order<T> {
 
 impl<T> Order<T> for [T] {
     fn order_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
-        let sources = sorted_positions(self.len(), &mut |one, other| compare(&self[one], &self[other]));
+        let sources = sorted_positions(self.len(), &mut |one, other| {
+            compare(&self[one], &self[other])
+        });
         permute(sources, &mut |one, other| self.swap(one, other));
     }
 }
 
-fn sorted_positions(length: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
+fn sorted_positions(
+    length: usize,
+    compare: &mut dyn FnMut(usize, usize) -> Ordering,
+) -> Vec<usize> {
     let mut positions = Vec::from_iter(0..length);
     positions.sort_by(|one, other| compare(*one, *other));
     positions
@@ -71,7 +77,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_results_equal_those_of_the_standard_library(items in prop::collection::vec((0..9u8, any::<u16>()), 0..200)) {
+        fn the_results_equal_those_of_the_standard_library(
+            items in prop::collection::vec((0..9u8, any::<u16>()), 0..200)
+        ) {
             let (mut ours, mut standard) = (items.clone(), items.clone());
             ours.order_by_key(|(key, _)| *key);
             standard.sort_by_key(|(key, _)| *key);

@@ -1,7 +1,8 @@
 //! A map in one sorted vector, for the small maps of which every producer has several.
 //!
-//! With a few dozen entries, a `BTreeMap` or a hash map leaves about half of its memory unused. This one leaves at most a fifth. Inserting
-//! and removing take linear time, so the keys must be few: partitions or brokers, but not producers.
+//! With a few dozen entries, a `BTreeMap` or a hash map leaves about half of its memory unused.
+//! This one leaves at most a fifth. Inserting and removing take linear time, so the keys must be
+//! few: partitions or brokers, but not producers.
 
 #[derive(Clone, Debug)]
 pub(crate) struct SortedMap<K, V>(Vec<(K, V)>);
@@ -25,7 +26,9 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.position(key).ok().map(|position| &mut self.0[position].1)
+        self.position(key)
+            .ok()
+            .map(|position| &mut self.0[position].1)
     }
 
     pub(crate) fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
@@ -100,7 +103,8 @@ pub(crate) fn push_compact<T>(items: &mut Vec<T>, item: T) {
     items.push(item);
 }
 
-/// Makes room for one more item. A full vector grows by a quarter, where `push` would double it and start with four.
+/// Makes room for one more item. A full vector grows by a quarter, where `push` would double it and
+/// start with four.
 fn reserve_one<T>(items: &mut Vec<T>) {
     if items.len() == items.capacity() {
         items.reserve_exact((items.len() / 4).max(1));
@@ -143,7 +147,12 @@ mod tests {
         let mut map = SortedMap::default();
         for key in (0..1_000).rev() {
             map.insert(key, 0_u8);
-            assert!(map.0.capacity() * 4 <= map.len() * 5, "{} for {}", map.0.capacity(), map.len());
+            assert!(
+                map.0.capacity() * 4 <= map.len() * 5,
+                "{} for {}",
+                map.0.capacity(),
+                map.len()
+            );
         }
         for key in 0..1_000 {
             map.remove(&key);

@@ -23,8 +23,14 @@ pub(crate) struct Finished {
 }
 
 /// Fails if the command cannot be started. Dropping the future kills the command.
-pub(crate) async fn run(mut command: Command, input: &str, capture: Capture, within: Duration) -> io::Result<Finished> {
-    // Files rather than pipes: a daemon that the command starts may keep them open, and must be able to outlive chaos.
+pub(crate) async fn run(
+    mut command: Command,
+    input: &str,
+    capture: Capture,
+    within: Duration,
+) -> io::Result<Finished> {
+    // Files rather than pipes: a daemon that the command starts may keep them open, and must be
+    // able to outlive chaos.
     let mut stdin = tempfile::tempfile()?;
     stdin.write_all(input.as_bytes())?;
     stdin.rewind()?;
@@ -33,13 +39,25 @@ pub(crate) async fn run(mut command: Command, input: &str, capture: Capture, wit
         Capture::Stderr => Stdio::null(),
         Capture::StdoutAndStderr => output.try_clone()?.into(),
     };
-    command.stdin(stdin).stdout(stdout).stderr(output.try_clone()?).kill_on_drop(true);
-    let status = tokio::time::timeout(within, command.status()).await.ok().transpose()?;
+    command
+        .stdin(stdin)
+        .stdout(stdout)
+        .stderr(output.try_clone()?)
+        .kill_on_drop(true);
+    let status = tokio::time::timeout(within, command.status())
+        .await
+        .ok()
+        .transpose()?;
 
     let mut bytes = Vec::new();
     // The command has run, so output that cannot be read is treated as none.
-    let _ = output.rewind().and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
-    Ok(Finished { status, output: String::from_utf8_lossy(&bytes).into_owned() })
+    let _ = output
+        .rewind()
+        .and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
+    Ok(Finished {
+        status,
+        output: String::from_utf8_lossy(&bytes).into_owned(),
+    })
 }
 
 #[cfg(test)]
@@ -54,8 +72,16 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_chosen_streams_are_captured() {
-        for (capture, expected) in [(Capture::Stderr, "error\n"), (Capture::StdoutAndStderr, "input\nerror\n")] {
-            let finished = run_script("cat; echo error >&2; exit 3", capture, Duration::from_secs(120)).await;
+        for (capture, expected) in [
+            (Capture::Stderr, "error\n"),
+            (Capture::StdoutAndStderr, "input\nerror\n"),
+        ] {
+            let finished = run_script(
+                "cat; echo error >&2; exit 3",
+                capture,
+                Duration::from_secs(120),
+            )
+            .await;
             assert_eq!(finished.status.unwrap().code(), Some(3));
             assert_eq!(finished.output, expected);
         }
@@ -63,7 +89,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_command_that_exceeds_its_time_has_no_status() {
-        let finished = run_script("exec sleep 120", Capture::Stderr, Duration::from_millis(10)).await;
+        let finished =
+            run_script("exec sleep 120", Capture::Stderr, Duration::from_millis(10)).await;
         assert_eq!(finished.status, None);
     }
 }

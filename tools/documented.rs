@@ -14,11 +14,17 @@ pub(crate) fn flags(text: &str, name: &str) -> Vec<Vec<String>> {
 
 /// The words of each line that come after `start`.
 pub(crate) fn commands(text: &str, start: &str) -> Vec<Vec<String>> {
-    text.lines().filter_map(|line| line.split_once(start)).map(|(_, rest)| words(Some(rest))).collect()
+    text.lines()
+        .filter_map(|line| line.split_once(start))
+        .map(|(_, rest)| words(Some(rest)))
+        .collect()
 }
 
 fn words(text: Option<&str>) -> Vec<String> {
-    text.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
+    text.unwrap_or_default()
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect()
 }
 
 #[cfg(test)]
@@ -27,10 +33,17 @@ mod tests {
 
     #[test]
     fn flags_and_commands_are_found_anywhere_in_the_text() {
-        let text = "`A_FLAGS='--x 1 --y'\nB_FLAGS=--z` and `A_FLAGS=--x`\n$ make it\n$ cargo run -- go --far\n";
-        assert_eq!(flags(text, "A_FLAGS"), [vec!["--x", "1", "--y"], vec!["--x"]]);
+        let text = "`A_FLAGS='--x 1 --y'\nB_FLAGS=--z` and `A_FLAGS=--x`\n$ make it\n$ cargo run \
+                    -- go --far\n";
+        assert_eq!(
+            flags(text, "A_FLAGS"),
+            [vec!["--x", "1", "--y"], vec!["--x"]]
+        );
         assert_eq!(flags(text, "B_FLAGS"), [["--z"]]);
         assert_eq!(commands(text, "cargo run -- "), [["go", "--far"]]);
-        assert_eq!((flags(text, "C_FLAGS"), commands(text, "cargo test")), (vec![], vec![]));
+        assert_eq!(
+            (flags(text, "C_FLAGS"), commands(text, "cargo test")),
+            (vec![], vec![])
+        );
     }
 }

@@ -1,10 +1,13 @@
-//! Checks that a page in `results/` is what its stored data gives. `make pages` writes the pages instead.
+//! Checks that a page in `results/` is what its stored data gives. `make pages` writes the pages
+//! instead.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) fn published(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("results").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("results")
+        .join(name)
 }
 
 pub(crate) fn assert_current(path: &Path, generated: &str) {
@@ -12,6 +15,13 @@ pub(crate) fn assert_current(path: &Path, generated: &str) {
         fs::write(path, generated).expect("the page can be written");
     }
     let stored = fs::read_to_string(path).expect("the page exists");
-    let first = stored.lines().zip(generated.lines()).find(|(stored, generated)| stored != generated);
-    assert!(stored == generated, "{} does not match its data; run `make pages`\n{first:#?}", path.display());
+    let first = stored
+        .lines()
+        .zip(generated.lines())
+        .find(|(stored, generated)| stored != generated);
+    assert!(
+        stored == generated,
+        "{} does not match its data; run `make pages`\n{first:#?}",
+        path.display()
+    );
 }

@@ -1,4 +1,5 @@
-//! A `chaos run` child process that can be polled, and interrupted so that it removes its cluster. Shared by the tools.
+//! A `chaos run` child process that can be polled, and interrupted so that it removes its cluster.
+//! Shared by the tools.
 
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -14,7 +15,8 @@ const SHUTDOWN_POLLS: u32 = 600;
 pub(crate) struct Run(Child);
 
 impl Run {
-    /// Starts it in its own process group, so that a terminal's Ctrl-C reaches only this program, which forwards it once.
+    /// Starts it in its own process group, so that a terminal's Ctrl-C reaches only this program,
+    /// which forwards it once.
     pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
         command.process_group(0).spawn().map(Self)
     }
@@ -28,12 +30,15 @@ impl Run {
         self.0.try_wait()
     }
 
-    /// Interrupts it and waits for up to a minute, then kills it. After a kill the status has no exit code, and its containers remain.
+    /// Interrupts it and waits for up to a minute, then kills it. After a kill the status has no
+    /// exit code, and its containers remain.
     pub(crate) fn end(&mut self) -> io::Result<ExitStatus> {
         if let Some(status) = self.status()? {
             return Ok(status);
         }
-        Command::new("kill").args(["-INT", &self.id().to_string()]).status()?;
+        Command::new("kill")
+            .args(["-INT", &self.id().to_string()])
+            .status()?;
         for _ in 0..SHUTDOWN_POLLS {
             if let Some(status) = self.status()? {
                 return Ok(status);
@@ -56,7 +61,10 @@ impl Drop for Run {
             Err(error) => error.to_string(),
         };
         // `drop` cannot return the error.
-        let _ = writeln!(io::stderr(), "a run did not shut down cleanly ({problem}): `chaos clean` removes its containers");
+        let _ = writeln!(
+            io::stderr(),
+            "a run did not shut down cleanly ({problem}): `chaos clean` removes its containers"
+        );
     }
 }
 
@@ -71,7 +79,12 @@ pub(crate) mod tests {
     pub(crate) fn shell(on_interrupt: &str, script: &str) -> Run {
         let script = format!("trap '{on_interrupt}' INT; echo; {script}");
         // A script's background jobs inherit an ignored SIGINT, which a shell cannot trap.
-        let mut run = Run::start(Command::new("env").args(["--default-signal=INT", "sh", "-c", &script]).stdout(Stdio::piped())).unwrap();
+        let mut run = Run::start(
+            Command::new("env")
+                .args(["--default-signal=INT", "sh", "-c", &script])
+                .stdout(Stdio::piped()),
+        )
+        .unwrap();
         run.0.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         run
     }
@@ -80,7 +93,12 @@ pub(crate) mod tests {
     fn an_interrupted_or_dropped_run_can_shut_down_cleanly() {
         let folder = tempfile::tempdir().unwrap();
         let done = folder.path().join("done");
-        let slow_to_end = || shell(&format!("sleep 0.3; touch {}; exit 130", done.display()), "while :; do sleep 0.1; done");
+        let slow_to_end = || {
+            shell(
+                &format!("sleep 0.3; touch {}; exit 130", done.display()),
+                "while :; do sleep 0.1; done",
+            )
+        };
         assert_eq!(slow_to_end().end().unwrap().code(), Some(130));
         std::fs::remove_file(&done).unwrap();
         drop(slow_to_end());

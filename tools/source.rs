@@ -4,13 +4,21 @@ use std::process::Command;
 
 /// A program's trimmed standard output, if it succeeded.
 pub(crate) fn output(program: &str, arguments: &[&str]) -> Option<String> {
-    let output = Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
+    let output = Command::new(program)
+        .args(arguments)
+        .output()
+        .ok()
+        .filter(|output| output.status.success())?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// The commit of this checkout, with `+` if tracked files outside `results` have changed.
 pub(crate) fn commit() -> Option<String> {
-    let mark = if is_changed(&[".", ":(exclude)results"])? { "+" } else { "" };
+    let mark = if is_changed(&[".", ":(exclude)results"])? {
+        "+"
+    } else {
+        ""
+    };
     output("git", &["rev-parse", "--short=12", "HEAD"]).map(|commit| format!("{commit}{mark}"))
 }
 

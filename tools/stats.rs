@@ -18,8 +18,17 @@ impl Spread {
         let min = *values.first()?;
         let max = *values.last()?;
         let middle = values.len() / 2;
-        let median = if values.len() % 2 == 1 { values[middle] } else { f64::midpoint(values[middle - 1], values[middle]) };
-        Some(Self { min, median, max, count: values.len() })
+        let median = if values.len() % 2 == 1 {
+            values[middle]
+        } else {
+            f64::midpoint(values[middle - 1], values[middle])
+        };
+        Some(Self {
+            min,
+            median,
+            max,
+            count: values.len(),
+        })
     }
 }
 
@@ -29,11 +38,16 @@ mod tests {
 
     #[test]
     fn the_median_lies_between_the_middle_values() {
-        let spread = |values: &[f64]| Spread::of(values.iter().copied()).map(|spread| (spread.min, spread.median, spread.max));
+        let spread = |values: &[f64]| {
+            Spread::of(values.iter().copied()).map(|spread| (spread.min, spread.median, spread.max))
+        };
         assert_eq!(spread(&[]), None);
         assert_eq!(spread(&[3.0]), Some((3.0, 3.0, 3.0)));
         assert_eq!(spread(&[5.0, 1.0, 2.0]), Some((1.0, 2.0, 5.0)));
         assert_eq!(spread(&[4.0, 1.0, 2.0, 8.0]), Some((1.0, 3.0, 8.0)));
-        assert_eq!(spread(&[f64::INFINITY, 1.0, f64::INFINITY, f64::INFINITY]), Some((1.0, f64::INFINITY, f64::INFINITY)));
+        assert_eq!(
+            spread(&[f64::INFINITY, 1.0, f64::INFINITY, f64::INFINITY]),
+            Some((1.0, f64::INFINITY, f64::INFINITY))
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! SVG helpers for the tools' charts, which are legible on light and dark backgrounds and have alternative text.
+//! SVG helpers for the tools' charts, which are legible on light and dark backgrounds and have
+//! alternative text.
 
 /// A grey with a contrast ratio of at least 4 against both white and black.
 pub(crate) const TEXT: &str = "#7d8590";
@@ -13,7 +14,10 @@ pub(crate) fn begin(width: f64, height: f64, description: &str) -> String {
 
 /// Escapes text for element content or a double-quoted attribute.
 pub(crate) fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }
 
 #[cfg(test)]
@@ -22,8 +26,13 @@ mod tests {
 
     #[test]
     fn markup_characters_are_escaped() {
-        assert_eq!(escaped("a < \"b\" & c > d"), "a &lt; &quot;b&quot; &amp; c &gt; d");
-        assert!(begin(10.0, 5.5, "\"x\"").contains(r#"viewBox="0 0 10 5.5" width="10" height="5.5""#));
+        assert_eq!(
+            escaped("a < \"b\" & c > d"),
+            "a &lt; &quot;b&quot; &amp; c &gt; d"
+        );
+        assert!(
+            begin(10.0, 5.5, "\"x\"").contains(r#"viewBox="0 0 10 5.5" width="10" height="5.5""#)
+        );
         assert!(begin(10.0, 5.5, "\"x\"").ends_with(r#"aria-label="&quot;x&quot;">"#));
     }
 }

@@ -1,4 +1,5 @@
-//! The CSV format that the `snapshot_swap` benchmark writes and the results page reads. Both share it so that their names cannot diverge.
+//! The CSV format that the `snapshot_swap` benchmark writes and the results page reads. Both share
+//! it so that their names cannot diverge.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +30,8 @@ const ACHIEVED_FRACTION_MIN: f64 = 0.9;
 /// With two cores in use for less than half of the time, a lock is mostly uncontended.
 const PARALLEL_CORES_MIN: f64 = 1.5;
 
-pub(crate) const NOT_PARALLEL: &str = "the readers mostly did not run in parallel, so contention is understated";
+pub(crate) const NOT_PARALLEL: &str =
+    "the readers mostly did not run in parallel, so contention is understated";
 
 /// Whether several readers mostly took turns on one core. Both times are sums over the readers.
 pub(crate) fn took_turns(readers: usize, cpu_ns: f64, wall_ns: f64) -> bool {
@@ -64,6 +66,9 @@ impl Row {
     /// Whether the achieved swap rate is close enough to the requested one for the row to be valid.
     pub(crate) fn reached_swap_rate(&self) -> bool {
         let requested = f64::from(self.swaps_per_second);
-        requested == 0.0 || self.swaps_per_second_achieved.is_some_and(|achieved| achieved >= requested * ACHIEVED_FRACTION_MIN)
+        requested == 0.0
+            || self
+                .swaps_per_second_achieved
+                .is_some_and(|achieved| achieved >= requested * ACHIEVED_FRACTION_MIN)
     }
 }

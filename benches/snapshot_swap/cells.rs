@@ -1,4 +1,5 @@
-//! The strategies for sharing the current snapshot that are compared. Each has one writer and one reader per thread.
+//! The strategies for sharing the current snapshot that are compared. Each has one writer and one
+//! reader per thread.
 
 use std::sync::{Arc, Mutex, RwLock};
 
@@ -18,14 +19,16 @@ pub(crate) trait Publish: Send {
 
 /// A reader. Each thread has its own.
 pub(crate) trait Read: Send {
-    /// Returns the current snapshot's version. This is the cheapest possible read, so the cost of access dominates.
+    /// Returns the current snapshot's version. This is the cheapest possible read, so the cost of
+    /// access dominates.
     fn version(&mut self) -> u64;
 }
 
 /// A writer and its readers.
 pub(crate) type Handles = (Box<dyn Publish>, Vec<Box<dyn ReadMany>>);
 
-/// Runs a read loop that is monomorphised for each cell, so that the whole loop costs one dynamic call.
+/// Runs a read loop that is monomorphised for each cell, so that the whole loop costs one dynamic
+/// call.
 pub(crate) trait ReadMany: Send {
     /// Reads `times` times and returns the last version.
     fn read_many(&mut self, times: u32) -> u64;
@@ -48,12 +51,30 @@ pub(crate) struct Strategy {
 }
 
 pub(crate) const STRATEGIES: [Strategy; 6] = [
-    Strategy { name: OURS, make: |first, readers| shared(SnapshotCell::new((*first).clone()), readers) },
-    Strategy { name: RW_LOCK, make: |first, readers| shared(RwLock::new(first), readers) },
-    Strategy { name: "mutex_arc", make: |first, readers| shared(Mutex::new(first), readers) },
-    Strategy { name: "tokio_watch", make: watched },
-    Strategy { name: "left_right", make: left_right },
-    Strategy { name: "java_send", make: |first, readers| shared(JavaSend::new(first), readers) },
+    Strategy {
+        name: OURS,
+        make: |first, readers| shared(SnapshotCell::new((*first).clone()), readers),
+    },
+    Strategy {
+        name: RW_LOCK,
+        make: |first, readers| shared(RwLock::new(first), readers),
+    },
+    Strategy {
+        name: "mutex_arc",
+        make: |first, readers| shared(Mutex::new(first), readers),
+    },
+    Strategy {
+        name: "tokio_watch",
+        make: watched,
+    },
+    Strategy {
+        name: "left_right",
+        make: left_right,
+    },
+    Strategy {
+        name: "java_send",
+        make: |first, readers| shared(JavaSend::new(first), readers),
+    },
 ];
 
 /// Builds the baseline: a plain `ArcSwap` with one reader.
@@ -67,7 +88,9 @@ where
     Arc<C>: Publish + Read,
 {
     let cell = Arc::new(cell);
-    let readers = (0..readers).map(|_| Box::new(Arc::clone(&cell)) as Box<dyn ReadMany>).collect();
+    let readers = (0..readers)
+        .map(|_| Box::new(Arc::clone(&cell)) as Box<dyn ReadMany>)
+        .collect();
     (Box::new(cell), readers)
 }
 
@@ -125,7 +148,12 @@ impl Read for Arc<Mutex<Arc<Snapshot>>> {
 
 fn watched(first: Arc<Snapshot>, readers: usize) -> Handles {
     let (writer, reader) = watch::channel(first);
-    (Box::new(writer), (0..readers).map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>).collect())
+    (
+        Box::new(writer),
+        (0..readers)
+            .map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>)
+            .collect(),
+    )
 }
 
 impl Publish for watch::Sender<Arc<Snapshot>> {
@@ -157,7 +185,12 @@ impl Absorb<Arc<Snapshot>> for Current {
 fn left_right(first: Arc<Snapshot>, readers: usize) -> Handles {
     let (mut writer, reader) = left_right::new_from_empty::<Current, Arc<Snapshot>>(Current(first));
     writer.publish();
-    (Box::new(writer), (0..readers).map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>).collect())
+    (
+        Box::new(writer),
+        (0..readers)
+            .map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>)
+            .collect(),
+    )
 }
 
 impl Publish for WriteHandle<Current, Arc<Snapshot>> {
@@ -174,8 +207,9 @@ impl Read for ReadHandle<Current> {
     }
 }
 
-/// Models each call of `KafkaProducer.send`: `ProducerMetadata.add` stores the topic's expiry in a map under a lock, and the snapshot is
-/// one volatile read. The hash function is cheap because Java strings cache their hash codes.
+/// Models each call of `KafkaProducer.send`: `ProducerMetadata.add` stores the topic's expiry in a
+/// map under a lock, and the snapshot is one volatile read. The hash function is cheap because Java
+/// strings cache their hash codes.
 struct JavaSend {
     expiries: Mutex<FxHashMap<TopicName, u64>>,
     topic: TopicName,
@@ -185,7 +219,11 @@ struct JavaSend {
 impl JavaSend {
     fn new(first: Arc<Snapshot>) -> Self {
         let topic = TopicName::from(crate::support::cluster::TOPIC);
-        Self { expiries: Mutex::new(FxHashMap::from_iter([(topic.clone(), 0)])), topic, current: ArcSwap::new(first) }
+        Self {
+            expiries: Mutex::new(FxHashMap::from_iter([(topic.clone(), 0)])),
+            topic,
+            current: ArcSwap::new(first),
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! The full grid of cases. Each round measures every case once, and an uncontended `arc-swap` load as the baseline.
+//! The full grid of cases. Each round measures every case once, and an uncontended `arc-swap` load
+//! as the baseline.
 //!
 //! With more readers than cores, only CPU time reflects the cost of a read.
 
@@ -22,8 +23,18 @@ struct GridSize {
     visibility_swaps: u32,
 }
 
-const FULL: GridSize = GridSize { partitions: &PARTITIONS, rounds: 5, length: Duration::from_millis(100), visibility_swaps: 20 };
-const TEST: GridSize = GridSize { partitions: &[10], rounds: 1, length: Duration::from_millis(2), visibility_swaps: 2 };
+const FULL: GridSize = GridSize {
+    partitions: &PARTITIONS,
+    rounds: 5,
+    length: Duration::from_millis(100),
+    visibility_swaps: 20,
+};
+const TEST: GridSize = GridSize {
+    partitions: &[10],
+    rounds: 1,
+    length: Duration::from_millis(2),
+    visibility_swaps: 2,
+};
 
 #[derive(Clone, Copy)]
 struct Case {
@@ -37,7 +48,10 @@ struct Case {
 pub(crate) fn run() {
     let options = Options::read(std::env::args().skip(1));
     let plan = if options.test { &TEST } else { &FULL };
-    let strategies: Vec<&Strategy> = STRATEGIES.iter().filter(|way| options.selects(way.name)).collect();
+    let strategies: Vec<&Strategy> = STRATEGIES
+        .iter()
+        .filter(|way| options.selects(way.name))
+        .collect();
     if strategies.is_empty() {
         return;
     }
@@ -58,25 +72,74 @@ pub(crate) fn run() {
     }
 }
 
-fn measure_all(strategies: &[&Strategy], plan: &GridSize, partitions: i32, round: u32, rows: &mut Vec<Row>) {
+fn measure_all(
+    strategies: &[&Strategy],
+    plan: &GridSize,
+    partitions: i32,
+    round: u32,
+    rows: &mut Vec<Row>,
+) {
     let (first, pool) = snapshots(partitions);
     let unit = reads_under_swaps(baseline(Arc::clone(&first)), &pool, 0, plan.length);
-    rows.push(reads_row(Case { way: UNIT, partitions, readers: 1, swaps_per_second: 0, round }, unit));
+    rows.push(reads_row(
+        Case {
+            way: UNIT,
+            partitions,
+            readers: 1,
+            swaps_per_second: 0,
+            round,
+        },
+        unit,
+    ));
     for way in strategies {
         for readers in READERS {
             for swaps_per_second in SWAPS_PER_SECOND {
-                let reads = reads_under_swaps((way.make)(Arc::clone(&first), readers), &pool, swaps_per_second, plan.length);
-                rows.push(reads_row(Case { way: way.name, partitions, readers, swaps_per_second, round }, reads));
+                let reads = reads_under_swaps(
+                    (way.make)(Arc::clone(&first), readers),
+                    &pool,
+                    swaps_per_second,
+                    plan.length,
+                );
+                rows.push(reads_row(
+                    Case {
+                        way: way.name,
+                        partitions,
+                        readers,
+                        swaps_per_second,
+                        round,
+                    },
+                    reads,
+                ));
             }
-            for delay_ns in visibility_delays((way.make)(Arc::clone(&first), readers), &first, plan.visibility_swaps) {
-                let case = Case { way: way.name, partitions, readers, swaps_per_second: 0, round };
+            for delay_ns in visibility_delays(
+                (way.make)(Arc::clone(&first), readers),
+                &first,
+                plan.visibility_swaps,
+            ) {
+                let case = Case {
+                    way: way.name,
+                    partitions,
+                    readers,
+                    swaps_per_second: 0,
+                    round,
+                };
                 rows.push(row(SEEN, case, delay_ns as f64));
             }
         }
     }
     let next = Arc::new(support::cluster::snapshot(1, 2));
     let took_ns = last_reference_drop_ns(support::cluster::snapshot(partitions, 1), next);
-    rows.push(row(DROP, Case { way: OURS, partitions, readers: 1, swaps_per_second: 0, round }, took_ns as f64));
+    rows.push(row(
+        DROP,
+        Case {
+            way: OURS,
+            partitions,
+            readers: 1,
+            swaps_per_second: 0,
+            round,
+        },
+        took_ns as f64,
+    ));
 }
 
 fn reads_row(case: Case, reads: Reads) -> Row {
@@ -92,7 +155,13 @@ fn reads_row(case: Case, reads: Reads) -> Row {
 }
 
 fn row(what: &str, case: Case, wall_ns: f64) -> Row {
-    let Case { way, partitions, readers, swaps_per_second, round } = case;
+    let Case {
+        way,
+        partitions,
+        readers,
+        swaps_per_second,
+        round,
+    } = case;
     Row {
         what: what.to_owned(),
         way: way.to_owned(),
@@ -115,30 +184,53 @@ fn show(rows: &[Row]) {
         "{:<12} {:<15} {:>10} {:>7} {:>8} {:>8} {:>10} {:>12} {:>10}",
         "what", "way", "partitions", "readers", "swaps/s", "made", "CPU ns", "wall ns", "swap ns"
     );
-    let key = |row: &Row| (row.what.clone(), row.way.clone(), row.partitions, row.readers, row.swaps_per_second);
+    let key = |row: &Row| {
+        (
+            row.what.clone(),
+            row.way.clone(),
+            row.partitions,
+            row.readers,
+            row.swaps_per_second,
+        )
+    };
     let mut shown = std::collections::BTreeSet::new();
     for row in rows {
         if !shown.insert(key(row)) {
             continue;
         }
         let of = |metric: fn(&Row) -> Option<f64>| {
-            Spread::of(rows.iter().filter(|other| key(other) == key(row)).filter_map(metric)).map(|spread| spread.median)
+            Spread::of(
+                rows.iter()
+                    .filter(|other| key(other) == key(row))
+                    .filter_map(metric),
+            )
+            .map(|spread| spread.median)
         };
-        let text = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"));
+        let text = |value: Option<f64>| {
+            value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"))
+        };
         let cpu = text(of(|row| row.cpu_ns));
         let wall = text(of(|row| Some(row.wall_ns)));
         let swap = text(of(|row| row.swap_ns));
-        let achieved = of(|row| row.swaps_per_second_achieved).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
+        let achieved = of(|row| row.swaps_per_second_achieved)
+            .map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
         let times = of(|row| row.cpu_ns).zip(of(|row| Some(row.wall_ns)));
-        let remark = if times.is_some_and(|(cpu, wall)| swap_rows::took_turns(row.readers, cpu, wall)) { "  not in parallel" } else { "" };
+        let remark =
+            if times.is_some_and(|(cpu, wall)| swap_rows::took_turns(row.readers, cpu, wall)) {
+                "  not in parallel"
+            } else {
+                ""
+            };
         println!(
-            "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} {swap:>10}{remark}",
+            "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} \
+             {swap:>10}{remark}",
             row.what, row.way, row.partitions, row.readers, row.swaps_per_second
         );
     }
 }
 
-/// The arguments after `cargo bench --`. Cargo passes the same arguments to every benchmark, so criterion's flags are ignored.
+/// The arguments after `cargo bench --`. Cargo passes the same arguments to every benchmark, so
+/// criterion's flags are ignored.
 #[derive(Default)]
 struct Options {
     test: bool,
@@ -149,7 +241,10 @@ struct Options {
 impl Options {
     fn read(mut arguments: impl Iterator<Item = String>) -> Self {
         // As in criterion, this is a test run unless `cargo bench` passed `--bench`.
-        let mut options = Self { test: true, ..Self::default() };
+        let mut options = Self {
+            test: true,
+            ..Self::default()
+        };
         let mut has_test_flag = false;
         while let Some(argument) = arguments.next() {
             match argument.as_str() {
@@ -157,7 +252,9 @@ impl Options {
                 "--grid" => {}
                 "--test" => has_test_flag = true,
                 "--out" => options.out = Some(PathBuf::from(arguments.next().expect("--out DIR"))),
-                other if other.starts_with('-') => eprintln!("snapshot_swap: {other} has no meaning here"),
+                other if other.starts_with('-') => {
+                    eprintln!("snapshot_swap: {other} has no meaning here")
+                }
                 _ => options.filters.push(argument),
             }
         }
@@ -166,6 +263,10 @@ impl Options {
     }
 
     fn selects(&self, way: &str) -> bool {
-        self.filters.is_empty() || self.filters.iter().any(|filter| format!("snapshot_swap/{way}").contains(filter.as_str()))
+        self.filters.is_empty()
+            || self
+                .filters
+                .iter()
+                .any(|filter| format!("snapshot_swap/{way}").contains(filter.as_str()))
     }
 }

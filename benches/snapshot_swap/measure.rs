@@ -1,4 +1,5 @@
-//! Measures reads during swaps, the delay until the slowest reader sees a new snapshot, and the time a reader takes to drop one.
+//! Measures reads during swaps, the delay until the slowest reader sees a new snapshot, and the
+//! time a reader takes to drop one.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier};
@@ -13,18 +14,21 @@ use crate::cells::{Handles, Publish, ReadMany};
 /// The number of reads between checks of the stop flag.
 const READS_PER_CHECK: u32 = 1_000;
 
-/// The number of checks after which a reader yields, about 100 us with `SnapshotCell`. Real senders also yield. Otherwise, with more
-/// readers than cores, the writer would wait for a reader's time slice to end and miss dozens of swaps.
+/// The number of checks after which a reader yields, about 100 us with `SnapshotCell`. Real senders
+/// also yield. Otherwise, with more readers than cores, the writer would wait for a reader's time
+/// slice to end and miss dozens of swaps.
 const CHECKS_PER_YIELD: u64 = 20;
 
-/// Readers run at the lowest priority, so that the writer gets a core first when a swap is due. They still share the cores equally.
+/// Readers run at the lowest priority, so that the writer gets a core first when a swap is due.
+/// They still share the cores equally.
 const READERS_NICE: i32 = 19;
 
 /// The number of reads between version checks while a reader waits for a new snapshot.
 const READS_PER_POLL: u32 = 16;
 
-/// The most swaps that the writer performs in a burst after waiting for a core. Further missed swaps are skipped and lower the achieved
-/// rate, because one long burst would disturb the readers less often than the target rate implies.
+/// The most swaps that the writer performs in a burst after waiting for a core. Further missed
+/// swaps are skipped and lower the achieved rate, because one long burst would disturb the readers
+/// less often than the target rate implies.
 const CATCH_UP_MAX: u64 = 10;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -49,16 +53,24 @@ pub(crate) struct Reads {
     pub(crate) length_ns: u64,
 }
 
-/// Runs the readers for `length` while the writer swaps `swaps_per_second` times a second, provided that it gets a core. The writer cycles
-/// through `pool`, which keeps the snapshots alive.
-pub(crate) fn reads_under_swaps(handles: Handles, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
+/// Runs the readers for `length` while the writer swaps `swaps_per_second` times a second, provided
+/// that it gets a core. The writer cycles through `pool`, which keeps the snapshots alive.
+pub(crate) fn reads_under_swaps(
+    handles: Handles,
+    pool: &[Arc<Snapshot>],
+    swaps_per_second: u32,
+    length: Duration,
+) -> Reads {
     let (mut writer, readers) = handles;
     let stop = AtomicBool::new(false);
     let all_ready = Barrier::new(readers.len() + 1);
     thread::scope(|scope| {
         let stop = &stop;
         let all_ready = &all_ready;
-        let running: Vec<_> = readers.into_iter().map(|reader| scope.spawn(|| read(reader, stop, all_ready))).collect();
+        let running: Vec<_> = readers
+            .into_iter()
+            .map(|reader| scope.spawn(|| read(reader, stop, all_ready)))
+            .collect();
         all_ready.wait();
         let mut sum = swap(&mut *writer, pool, swaps_per_second, length);
         stop.store(true, Ordering::Relaxed);
@@ -73,7 +85,12 @@ pub(crate) fn reads_under_swaps(handles: Handles, pool: &[Arc<Snapshot>], swaps_
 }
 
 /// Runs the writer. The first swap is due after half an interval.
-fn swap(writer: &mut dyn Publish, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
+fn swap(
+    writer: &mut dyn Publish,
+    pool: &[Arc<Snapshot>],
+    swaps_per_second: u32,
+    length: Duration,
+) -> Reads {
     let mut sum = Reads::default();
     let rate = u64::from(swaps_per_second);
     let length_ns = u64::try_from(length.as_nanos()).unwrap_or(u64::MAX);
@@ -89,9 +106,13 @@ fn swap(writer: &mut dyn Publish, pool: &[Arc<Snapshot>], swaps_per_second: u32,
             sum.swaps += 1;
         }
         settled = due;
-        let next_due_ns = (due * SECOND_NS + SECOND_NS / 2).checked_div(rate).unwrap_or(length_ns);
+        let next_due_ns = (due * SECOND_NS + SECOND_NS / 2)
+            .checked_div(rate)
+            .unwrap_or(length_ns);
         let now_ns = nanoseconds(ClockId::Monotonic) - start;
-        thread::sleep(Duration::from_nanos(next_due_ns.min(length_ns).saturating_sub(now_ns)));
+        thread::sleep(Duration::from_nanos(
+            next_due_ns.min(length_ns).saturating_sub(now_ns),
+        ));
         sum.length_ns = nanoseconds(ClockId::Monotonic) - start;
     }
     sum
@@ -100,7 +121,8 @@ fn swap(writer: &mut dyn Publish, pool: &[Arc<Snapshot>], swaps_per_second: u32,
 fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -> Reads {
     let lowered = rustix::process::nice(READERS_NICE);
     all_ready.wait();
-    // Unwrap after the barrier. An earlier panic would leave the other threads waiting at it forever.
+    // Unwrap after the barrier. An earlier panic would leave the other threads waiting at it
+    // forever.
     lowered.unwrap();
     let cpu = nanoseconds(ClockId::ThreadCPUTime);
     let wall = nanoseconds(ClockId::Monotonic);
@@ -116,16 +138,24 @@ fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -
         }
     }
     let reads = checks * u64::from(READS_PER_CHECK);
-    Reads { reads, cpu_ns: nanoseconds(ClockId::ThreadCPUTime) - cpu, wall_ns: nanoseconds(ClockId::Monotonic) - wall, ..Reads::default() }
+    Reads {
+        reads,
+        cpu_ns: nanoseconds(ClockId::ThreadCPUTime) - cpu,
+        wall_ns: nanoseconds(ClockId::Monotonic) - wall,
+        ..Reads::default()
+    }
 }
 
-/// Returns, for each swap, the nanoseconds from its start until the last reader has seen the new snapshot. All readers are running before
-/// the first swap.
+/// Returns, for each swap, the nanoseconds from its start until the last reader has seen the new
+/// snapshot. All readers are running before the first swap.
 pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u32) -> Vec<u64> {
     let (mut writer, readers) = handles;
     let stop = AtomicBool::new(false);
     let all_ready = Barrier::new(readers.len() + 1);
-    let seen: Vec<(AtomicU64, AtomicU64)> = readers.iter().map(|_| (AtomicU64::new(0), AtomicU64::new(0))).collect();
+    let seen: Vec<(AtomicU64, AtomicU64)> = readers
+        .iter()
+        .map(|_| (AtomicU64::new(0), AtomicU64::new(0)))
+        .collect();
     thread::scope(|scope| {
         for (reader, seen) in readers.into_iter().zip(&seen) {
             let stop = &stop;
@@ -138,10 +168,17 @@ pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u3
             let next = Arc::new(crate::support::cluster::again(template, version));
             let begin = nanoseconds(ClockId::Monotonic);
             writer.publish(next);
-            while seen.iter().any(|(known, _)| known.load(Ordering::Acquire) < version) {
+            while seen
+                .iter()
+                .any(|(known, _)| known.load(Ordering::Acquire) < version)
+            {
                 thread::sleep(Duration::from_micros(50));
             }
-            seen.iter().map(|(_, at)| at.load(Ordering::Relaxed)).max().unwrap_or(begin).saturating_sub(begin)
+            seen.iter()
+                .map(|(_, at)| at.load(Ordering::Relaxed))
+                .max()
+                .unwrap_or(begin)
+                .saturating_sub(begin)
         });
         let delays = delays.collect();
         stop.store(true, Ordering::Relaxed);
@@ -150,7 +187,12 @@ pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u3
 }
 
 /// Reads until stopped, and records each new version with the time at which it was first seen.
-fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), stop: &AtomicBool, all_ready: &Barrier) {
+fn watch(
+    mut reader: Box<dyn ReadMany>,
+    (known, at): &(AtomicU64, AtomicU64),
+    stop: &AtomicBool,
+    all_ready: &Barrier,
+) {
     let mut last = reader.read_many(READS_PER_POLL);
     all_ready.wait();
     while !stop.load(Ordering::Relaxed) {
@@ -163,7 +205,8 @@ fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), st
     }
 }
 
-/// Returns the nanoseconds that a reader thread takes to drop a snapshot that the cell has replaced, when it holds the last reference.
+/// Returns the nanoseconds that a reader thread takes to drop a snapshot that the cell has
+/// replaced, when it holds the last reference.
 pub(crate) fn last_reference_drop_ns(held: Snapshot, next: Arc<Snapshot>) -> u64 {
     let cell = SnapshotCell::new(held);
     let is_held = Barrier::new(2);

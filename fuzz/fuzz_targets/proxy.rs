@@ -1,4 +1,5 @@
-//! Any bytes as the requests and responses of one proxied connection, with or without a protocol fault.
+//! Any bytes as the requests and responses of one proxied connection, with or without a protocol
+//! fault.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,5 @@
-//! Any bytes, as a stream of frames, as every response that the client reads, in every version, and as the controller's log.
+//! Any bytes, as a stream of frames, as every response that the client reads, in every version, and
+//! as the controller's log.
 #![no_main]
 
 use bytes::Bytes;
@@ -6,10 +7,13 @@ use kafka_chaos::kafka::raft::image::Image;
 use kafka_chaos::kafka::raft::record::{ControlRecord, MetadataRecord};
 use kafka_chaos::kafka::wire::frame::{FrameReader, decode_response};
 use kafka_chaos::kafka::wire::log::next_batch;
-use kafka_chaos::kafka::wire::producer_messages::{decode_api_versions, decode_metadata, decode_produce};
+use kafka_chaos::kafka::wire::producer_messages::{
+    decode_api_versions, decode_metadata, decode_produce,
+};
 use kafka_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeQuorumRequest, FetchRequest,
-    FetchSnapshotRequest, InitProducerIdRequest, ListOffsetsRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest,
+    DescribeQuorumRequest, FetchRequest, FetchSnapshotRequest, InitProducerIdRequest,
+    ListOffsetsRequest,
 };
 use libfuzzer_sys::fuzz_target;
 
@@ -19,7 +23,9 @@ fuzz_target!(|data: &[u8]| {
         reader.push(piece);
         while let Ok(Some(_)) = reader.next_frame() {}
     }
-    let [which, version, frame @ ..] = data else { return };
+    let [which, version, frame @ ..] = data else {
+        return;
+    };
     let (frame, version) = (Bytes::copy_from_slice(frame), i16::from(*version % 20));
     match which % 14 {
         0 => drop(decode_api_versions(frame, version)),
@@ -58,7 +64,9 @@ fn read_log(frame: Bytes) {
 fn read_records(mut frame: &[u8]) {
     let mut image = Image::default();
     while let Some((length, rest)) = frame.split_first() {
-        let Some((value, rest)) = rest.split_at_checked(usize::from(*length)) else { return };
+        let Some((value, rest)) = rest.split_at_checked(usize::from(*length)) else {
+            return;
+        };
         let _ = ControlRecord::decode(&value[..value.len().min(4)], value);
         let _ = MetadataRecord::decode(value).map(|record| image.replay(&record).is_ok());
         frame = rest;

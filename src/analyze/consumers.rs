@@ -35,7 +35,8 @@ pub(crate) struct ConsumerError {
 }
 
 pub(crate) fn error_name(kind: &str) -> String {
-    kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
+    kind.parse()
+        .map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
 }
 
 #[derive(Clone, Debug, Default)]
@@ -62,10 +63,17 @@ impl Consumers {
                 self.all.extend(run.consumers.iter().map(Consumer::new));
             }
             Event::ConsumerSecond(second) => {
-                let Some(consumer) = self.all.iter_mut().find(|consumer| consumer.name == second.group) else { return };
+                let Some(consumer) = self
+                    .all
+                    .iter_mut()
+                    .find(|consumer| consumer.name == second.group)
+                else {
+                    return;
+                };
                 if parts.is_under_load(second.second) {
                     let part = parts.of(second.second);
-                    self.under_load.add(part, parts.covered_us(second.second, timed.time_us));
+                    self.under_load
+                        .add(part, parts.covered_us(second.second, timed.time_us));
                     *consumer.records_under_load.entry(part).or_default() += second.records;
                 }
                 if consumer.add(second, self.steady_us).is_err() {
@@ -97,14 +105,24 @@ impl Consumers {
 
     /// The consumer with this name, or all if `None`.
     pub(crate) fn named<'a>(&'a self, name: Option<&'a str>) -> impl Iterator<Item = &'a Consumer> {
-        self.all.iter().filter(move |consumer| name.is_none_or(|name| consumer.name == name))
+        self.all
+            .iter()
+            .filter(move |consumer| name.is_none_or(|name| consumer.name == name))
     }
 }
 
 impl Consumer {
     fn new(info: &ConsumerInfo) -> Self {
-        let finding = ConsumerFinding { name: info.name.clone(), topics: info.topics.clone(), ..ConsumerFinding::default() };
-        Self { name: info.name.clone(), finding, ..Self::default() }
+        let finding = ConsumerFinding {
+            name: info.name.clone(),
+            topics: info.topics.clone(),
+            ..ConsumerFinding::default()
+        };
+        Self {
+            name: info.name.clone(),
+            finding,
+            ..Self::default()
+        }
     }
 
     fn add(&mut self, second: &ConsumerSecond, steady_us: i64) -> Result<(), HistogramError> {
@@ -118,36 +136,56 @@ impl Consumer {
         let index = Window::of(second.second, steady_us) as usize;
         add_all(&mut self.errors[index], &second.errors);
         for (kind, count) in &second.errors {
-            let (sum, seconds) = self.error_times.entry(kind.clone()).or_insert((0, second.second..second.second));
+            let (sum, seconds) = self
+                .error_times
+                .entry(kind.clone())
+                .or_insert((0, second.second..second.second));
             *sum += count;
             *seconds = seconds.start.min(second.second)..seconds.end.max(second.second + 1);
         }
-        self.last_read = self.last_read.max((second.records > 0).then_some(second.second));
+        self.last_read = self
+            .last_read
+            .max((second.records > 0).then_some(second.second));
         self.records[index] += second.records;
         merge(&mut self.times[index], second.times()?)
     }
 
     fn finding(&self) -> ConsumerFinding {
-        let [warmup, baseline, after] = self.times.each_ref().map(|times| quantiles(times.as_ref()));
-        ConsumerFinding { warmup, baseline, after, ..self.finding.clone() }
+        let [warmup, baseline, after] =
+            self.times.each_ref().map(|times| quantiles(times.as_ref()));
+        ConsumerFinding {
+            warmup,
+            baseline,
+            after,
+            ..self.finding.clone()
+        }
     }
 
     fn window_indices(window: &NamedWindow) -> &'static [usize] {
         match window {
             NamedWindow::Baseline => &[Window::Baseline as usize],
             NamedWindow::After => &[Window::After as usize],
-            NamedWindow::Run => &[Window::Warmup as usize, Window::Baseline as usize, Window::After as usize],
+            NamedWindow::Run => &[
+                Window::Warmup as usize,
+                Window::Baseline as usize,
+                Window::After as usize,
+            ],
             _ => &[],
         }
     }
 
     /// The latency histograms that make up a window.
     pub(crate) fn times(&self, window: &NamedWindow) -> impl Iterator<Item = &LatencyHistogram> {
-        Self::window_indices(window).iter().filter_map(|index| self.times[*index].as_ref())
+        Self::window_indices(window)
+            .iter()
+            .filter_map(|index| self.times[*index].as_ref())
     }
 
     pub(crate) fn records(&self, window: &NamedWindow) -> u64 {
-        Self::window_indices(window).iter().map(|index| self.records[*index]).sum()
+        Self::window_indices(window)
+            .iter()
+            .map(|index| self.records[*index])
+            .sum()
     }
 }
 
@@ -168,12 +206,32 @@ mod tests {
         for event in &sample.events {
             consumers.fold(event, &RunParts::default());
         }
-        let [reader] = &consumers.findings()[..] else { panic!() };
-        assert_eq!((reader.records, reader.undated, reader.bytes), (1_300, 13, 260_000));
-        assert_eq!((reader.behind_max, reader.behind_at_end, reader.errors["6"]), (Some(40), Some(40), 3));
-        assert_eq!([reader.warmup, reader.baseline, reader.after].map(|window| window.unwrap().count), [99, 990, 198]);
+        let [reader] = &consumers.findings()[..] else {
+            panic!()
+        };
+        assert_eq!(
+            (reader.records, reader.undated, reader.bytes),
+            (1_300, 13, 260_000)
+        );
+        assert_eq!(
+            (reader.behind_max, reader.behind_at_end, reader.errors["6"]),
+            (Some(40), Some(40), 3)
+        );
+        assert_eq!(
+            [reader.warmup, reader.baseline, reader.after].map(|window| window.unwrap().count),
+            [99, 990, 198]
+        );
         let of = |window| consumers.named(None).next().unwrap().records(&window);
-        assert_eq!([NamedWindow::Baseline, NamedWindow::After, NamedWindow::Run].map(of), [1_000, 200, 1_300]);
-        assert_eq!((consumers.unreadable, consumers.named(Some("unknown")).count()), (0, 0));
+        assert_eq!(
+            [NamedWindow::Baseline, NamedWindow::After, NamedWindow::Run].map(of),
+            [1_000, 200, 1_300]
+        );
+        assert_eq!(
+            (
+                consumers.unreadable,
+                consumers.named(Some("unknown")).count()
+            ),
+            (0, 0)
+        );
     }
 }

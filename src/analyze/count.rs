@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::digits::{counted, grouped};
 
-/// An exact count or a lower bound. An unknown count is the lower bound 0, so a sum with an unknown part is never exact.
+/// An exact count or a lower bound. An unknown count is the lower bound 0, so a sum with an unknown
+/// part is never exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Count {
     pub(crate) at_least: u64,
@@ -19,16 +20,26 @@ impl Count {
     pub(crate) const UNKNOWN: Self = Self::at_least(0);
 
     pub(crate) const fn exactly(count: u64) -> Self {
-        Self { at_least: count, is_exact: true }
+        Self {
+            at_least: count,
+            is_exact: true,
+        }
     }
 
     pub(crate) const fn at_least(count: u64) -> Self {
-        Self { at_least: count, is_exact: false }
+        Self {
+            at_least: count,
+            is_exact: false,
+        }
     }
 
     /// `3 lost`, `at least 3 lost` or `lost unknown`.
     pub(crate) fn labelled(self, label: &str) -> String {
-        if self == Self::UNKNOWN { format!("{label} unknown") } else { format!("{self} {label}") }
+        if self == Self::UNKNOWN {
+            format!("{label} unknown")
+        } else {
+            format!("{self} {label}")
+        }
     }
 
     /// `1 record` or `at least 3 records`.
@@ -48,7 +59,10 @@ impl Add for Count {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
-        Self { at_least: self.at_least + other.at_least, is_exact: self.is_exact && other.is_exact }
+        Self {
+            at_least: self.at_least + other.at_least,
+            is_exact: self.is_exact && other.is_exact,
+        }
     }
 }
 
@@ -62,15 +76,28 @@ impl fmt::Display for Count {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::UNKNOWN => f.write_str("unknown"),
-            Self { at_least, is_exact: true } => f.write_str(&grouped(at_least)),
-            Self { at_least, is_exact: false } => write!(f, "at least {}", grouped(at_least)),
+            Self {
+                at_least,
+                is_exact: true,
+            } => f.write_str(&grouped(at_least)),
+            Self {
+                at_least,
+                is_exact: false,
+            } => write!(f, "at least {}", grouped(at_least)),
         }
     }
 }
 
 #[test]
 fn a_sum_with_an_unknown_part_is_unknown_or_a_lower_bound() {
-    let sum = |parts: &[Option<u64>]| parts.iter().copied().map(Count::from).sum::<Count>().labelled("lost");
+    let sum = |parts: &[Option<u64>]| {
+        parts
+            .iter()
+            .copied()
+            .map(Count::from)
+            .sum::<Count>()
+            .labelled("lost")
+    };
     assert_eq!(sum(&[Some(0), Some(0)]), "0 lost");
     assert_eq!(sum(&[Some(1_000), Some(2)]), "1,002 lost");
     assert_eq!(sum(&[Some(0), None]), "lost unknown");

@@ -6,7 +6,8 @@ use std::ops::Range;
 use super::parts::RunPart;
 use crate::ordering::Order;
 
-/// A part's seconds are consecutive, so one range describes them, however many groups and workers report them.
+/// A part's seconds are consecutive, so one range describes them, however many groups and workers
+/// report them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coverage(BTreeMap<RunPart, Range<i64>>);
 
@@ -16,8 +17,14 @@ impl Coverage {
         *known = known.start.min(during_us.start)..known.end.max(during_us.end);
     }
 
-    pub(crate) fn ranges_us(&self, is_in: impl Fn(RunPart) -> bool) -> impl Iterator<Item = Range<i64>> {
-        self.0.iter().filter(move |(part, _)| is_in(**part)).map(|(_, range)| range.clone())
+    pub(crate) fn ranges_us(
+        &self,
+        is_in: impl Fn(RunPart) -> bool,
+    ) -> impl Iterator<Item = Range<i64>> {
+        self.0
+            .iter()
+            .filter(move |(part, _)| is_in(**part))
+            .map(|(_, range)| range.clone())
     }
 }
 
@@ -26,7 +33,11 @@ pub(super) fn joined(mut periods: Vec<Range<i64>>, gap_us: i64) -> Vec<Range<i64
     periods.order_by_key(|period| period.start);
     periods.dedup_by(|next, period| {
         let is_near = next.start <= period.end + gap_us;
-        period.end = if is_near { period.end.max(next.end) } else { period.end };
+        period.end = if is_near {
+            period.end.max(next.end)
+        } else {
+            period.end
+        };
         is_near
     });
     periods
@@ -34,7 +45,10 @@ pub(super) fn joined(mut periods: Vec<Range<i64>>, gap_us: i64) -> Vec<Range<i64
 
 /// The time that lies in at least one of the ranges.
 pub(crate) fn length_us(ranges_us: impl Iterator<Item = Range<i64>>) -> i64 {
-    joined(ranges_us.collect(), 0).iter().map(|range| (range.end - range.start).max(0)).sum()
+    joined(ranges_us.collect(), 0)
+        .iter()
+        .map(|range| (range.end - range.start).max(0))
+        .sum()
 }
 
 #[cfg(test)]
@@ -43,6 +57,9 @@ mod tests {
 
     #[test]
     fn overlapping_time_counts_once_and_a_gap_does_not_count() {
-        assert_eq!(length_us([20..25, -5..3, 0..10, 2..4, 30..30].into_iter()), 15 + 5);
+        assert_eq!(
+            length_us([20..25, -5..3, 0..10, 2..4, 30..30].into_iter()),
+            15 + 5
+        );
     }
 }

@@ -9,14 +9,18 @@ use crate::digits::{counted, grouped, seconds};
 use crate::ids::TopicName;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::course::RunEvent;
-use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
+use crate::record::effects::{
+    CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome,
+    FlowResult,
+};
 use crate::record::event::Event;
 use crate::record::files::millis;
 
 /// The exit code of a process that SIGTERM has ended.
 const TERMINATED: i64 = 143;
 
-/// An application can hold an input this long before a fault loses or repeats it. Kafka Streams commits every 30 s.
+/// An application can hold an input this long before a fault loses or repeats it. Kafka Streams
+/// commits every 30 s.
 const BUFFERED_MS: i64 = 45_000;
 
 /// Inputs can be affected for this long after an incident's outage.
@@ -31,8 +35,8 @@ const IN_PROCESS_MS: i64 = 2_000;
 /// Above every error code that Kafka has.
 const ERROR_CODE_MAX: i16 = 255;
 
-const FILTER_HINT: &str =
-    "had no output, even without a fault; if the application is a filter, state its condition, as in --when '/amount > 100' or `when`";
+const FILTER_HINT: &str = "had no output, even without a fault; if the application is a filter, \
+                           state its condition, as in --when '/amount > 100' or `when`";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FlowResults {
@@ -99,13 +103,18 @@ impl FlowResults {
     pub(super) fn fold(&mut self, event: &Event) {
         match RunEvent::of(event) {
             Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),
-            Some(RunEvent::Command(command)) => replace(&mut self.commands, command, |command| &command.name),
+            Some(RunEvent::Command(command)) => {
+                replace(&mut self.commands, command, |command| &command.name)
+            }
             _ => {}
         }
     }
 
     pub(super) fn flows(&self, incidents: &[Incident], apps: &[App]) -> Vec<Flow> {
-        self.flows.iter().map(|result| flow(result.clone(), incidents, apps)).collect()
+        self.flows
+            .iter()
+            .map(|result| flow(result.clone(), incidents, apps))
+            .collect()
     }
 
     pub(super) fn flow_results(&self) -> &[FlowResult] {
@@ -130,39 +139,73 @@ impl FindingKind {
     }
 }
 
-/// Prefers an incident of the cluster or of the flow's own applications to one of another client, such as a later pipeline stage.
+/// Prefers an incident of the cluster or of the flow's own applications to one of another client,
+/// such as a later pipeline stage.
 fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -> Option<u32> {
-    let of_steps = || incidents.iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
-    let is_own = |incident: &&Incident| incident.named_group.as_ref().is_none_or(|group| apps.contains(group));
+    let of_steps = || {
+        incidents
+            .iter()
+            .filter(|incident| !incident.steps.is_empty() && !incident.is_partial)
+    };
+    let is_own = |incident: &&Incident| {
+        incident
+            .named_group
+            .as_ref()
+            .is_none_or(|group| apps.contains(group))
+    };
     closest(finding, apps, of_steps().filter(is_own)).or_else(|| closest(finding, apps, of_steps()))
 }
 
 /// The later of the incident's repair and the end of its outage.
 fn recovered_ms(incident: &Incident) -> i64 {
-    incident.end_ms.unwrap_or(incident.start_ms).max(incident.start_ms + incident.longest_outage_ms)
+    incident
+        .end_ms
+        .unwrap_or(incident.start_ms)
+        .max(incident.start_ms + incident.longest_outage_ms)
 }
 
-/// Inputs are affected during an incident, or just before it if they are still in the application's memory at the fault. Findings that
-/// extend long before or after the incident have another cause.
-fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<Item = &'a Incident> + Clone) -> Option<u32> {
+/// Inputs are affected during an incident, or just before it if they are still in the application's
+/// memory at the fault. Findings that extend long before or after the incident have another cause.
+fn closest<'a>(
+    finding: &FlowFinding,
+    apps: &[String],
+    incidents: impl Iterator<Item = &'a Incident> + Clone,
+) -> Option<u32> {
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
     // The outage of another application does not make the incident longer for this flow.
     let own_recovery_ms = |incident: &Incident| {
-        let own = incident.by_client.iter().filter(|(name, own)| !own.is_of_app || apps.contains(name)).map(|(_, own)| recovered_ms(own));
+        let own = incident
+            .by_client
+            .iter()
+            .filter(|(name, own)| !own.is_of_app || apps.contains(name))
+            .map(|(_, own)| recovered_ms(own));
         if incident.by_client.is_empty() {
             recovered_ms(incident)
         } else {
             own.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
         }
     };
-    let end_ms = |incident: &Incident| if incident.end_ms.is_some() { own_recovery_ms(incident) } else { i64::MAX - AFTERMATH_MS };
-    let is_near =
-        |ms: i64| incidents.clone().any(|incident| (incident.start_ms - BUFFERED_MS..=end_ms(incident) + AFTERMATH_MS).contains(&ms));
+    let end_ms = |incident: &Incident| {
+        if incident.end_ms.is_some() {
+            own_recovery_ms(incident)
+        } else {
+            i64::MAX - AFTERMATH_MS
+        }
+    };
+    let is_near = |ms: i64| {
+        incidents.clone().any(|incident| {
+            (incident.start_ms - BUFFERED_MS..=end_ms(incident) + AFTERMATH_MS).contains(&ms)
+        })
+    };
     if !is_near(first_ms) || !is_near(last_ms) {
         return None;
     }
     // An incident cannot have caused a duplicate that was written before it.
-    let possible = incidents.filter(|incident| finding.repeated_ms.is_none_or(|ms| incident.start_ms <= ms + IN_PROCESS_MS));
+    let possible = incidents.filter(|incident| {
+        finding
+            .repeated_ms
+            .is_none_or(|ms| incident.start_ms <= ms + IN_PROCESS_MS)
+    });
     // The overlap, or the distance as a negative number.
     let closest = possible.max_by_key(|incident| match finding.repeated_ms {
         // Inputs can wait in the topic through one incident, and be repeated by the next.
@@ -172,72 +215,144 @@ fn closest<'a>(finding: &FlowFinding, apps: &[String], incidents: impl Iterator<
     closest.map(|incident| incident.incident)
 }
 
-/// Whether inputs are missing both before the first step and well after the last. A fault can lose earlier inputs, but not later ones.
+/// Whether inputs are missing both before the first step and well after the last. A fault can lose
+/// earlier inputs, but not later ones.
 fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incident]) -> bool {
-    let Some(end_ms) = incidents.iter().filter(|incident| !incident.steps.is_empty()).map(recovered_ms).max() else { return true };
-    let missing = || findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
+    let Some(end_ms) = incidents
+        .iter()
+        .filter(|incident| !incident.steps.is_empty())
+        .map(recovered_ms)
+        .max()
+    else {
+        return true;
+    };
+    let missing = || {
+        findings
+            .iter()
+            .filter(|finding| finding.kind == FindingKind::Missing)
+    };
     missing().any(|finding| finding.first_ms.is_some_and(|ms| ms < 0))
         && missing().any(|finding| finding.last_ms > Some(end_ms + AFTERMATH_MS))
 }
 
-/// The end of the process after which its successor read these duplicated inputs again. That can take until a later incident.
+/// The end of the process after which its successor read these duplicated inputs again. That can
+/// take until a later incident.
 fn replayed_after(finding: &FlowFinding, app: &App) -> Option<i64> {
     let (last_ms, repeated_ms) = finding.last_ms.zip(finding.repeated_ms)?;
-    let replay = app.resumed.iter().rfind(|one| one.at_ms <= repeated_ms && one.what.offset < one.what.previous_position)?;
-    app.exits.iter().map(|exit| exit.at_ms).rfind(|ended_ms| (last_ms..=replay.at_ms).contains(ended_ms))
+    let replay = app
+        .resumed
+        .iter()
+        .rfind(|one| one.at_ms <= repeated_ms && one.what.offset < one.what.previous_position)?;
+    app.exits
+        .iter()
+        .map(|exit| exit.at_ms)
+        .rfind(|ended_ms| (last_ms..=replay.at_ms).contains(ended_ms))
 }
 
-/// Whether these are the last inputs, after every outage, and the application committed as many after the load.
+/// Whether these are the last inputs, after every outage, and the application committed as many
+/// after the load.
 fn is_at_final_stop(finding: &FlowFinding, app: &App, incidents: &[Incident]) -> bool {
-    let (Some(_), Some(end_ms)) = (app.final_stop_ms, app.processes.end_us.map(millis)) else { return false };
+    let (Some(_), Some(end_ms)) = (app.final_stop_ms, app.processes.end_us.map(millis)) else {
+        return false;
+    };
     finding.kind == FindingKind::Missing
         && finding.first_ms > incidents.iter().map(recovered_ms).chain([0]).max()
         && finding.last_ms >= Some(end_ms - LAST_INPUTS_MS)
         && finding.count <= app.committed_after(end_ms)
 }
 
-fn attribute(findings: Vec<FlowFinding>, names: &[String], incidents: &[Incident], apps: &[App]) -> Vec<AttributedFinding> {
+fn attribute(
+    findings: Vec<FlowFinding>,
+    names: &[String],
+    incidents: &[Incident],
+    apps: &[App],
+) -> Vec<AttributedFinding> {
     let own = || apps.iter().filter(|app| names.contains(&app.name));
-    let first_step_ms = incidents.iter().find(|incident| !incident.steps.is_empty()).map(|incident| incident.start_ms);
+    let first_step_ms = incidents
+        .iter()
+        .find(|incident| !incident.steps.is_empty())
+        .map(|incident| incident.start_ms);
     // If inputs are dead-lettered without a fault, the others need no fault either.
     let has_ordinary_dead_letters = findings.iter().any(|finding| {
         finding.kind == FindingKind::DeadLettered
-            && (finding.first_ms.map(|ms| ms + IN_PROCESS_MS) < first_step_ms || incident_of(finding, names, incidents).is_none())
+            && (finding.first_ms.map(|ms| ms + IN_PROCESS_MS) < first_step_ms
+                || incident_of(finding, names, incidents).is_none())
     });
-    let missing = findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
-    let has_ordinary_losses = missing.rev().skip(1).any(|earlier| incident_of(earlier, names, incidents).is_none());
+    let missing = findings
+        .iter()
+        .filter(|finding| finding.kind == FindingKind::Missing);
+    let has_ordinary_losses = missing
+        .rev()
+        .skip(1)
+        .any(|earlier| incident_of(earlier, names, incidents).is_none());
     let attributed = |records: FlowFinding| {
-        let is_at_final_stop = !has_ordinary_losses && own().any(|app| is_at_final_stop(&records, app, incidents));
-        let incident = if is_at_final_stop || (records.kind == FindingKind::DeadLettered && has_ordinary_dead_letters) {
+        let is_at_final_stop =
+            !has_ordinary_losses && own().any(|app| is_at_final_stop(&records, app, incidents));
+        let incident = if is_at_final_stop
+            || (records.kind == FindingKind::DeadLettered && has_ordinary_dead_letters)
+        {
             None
         } else {
-            let repeated_ms = own().find_map(|app| replayed_after(&records, app)).or(records.repeated_ms);
-            incident_of(&FlowFinding { repeated_ms, ..records.clone() }, names, incidents)
+            let repeated_ms = own()
+                .find_map(|app| replayed_after(&records, app))
+                .or(records.repeated_ms);
+            incident_of(
+                &FlowFinding {
+                    repeated_ms,
+                    ..records.clone()
+                },
+                names,
+                incidents,
+            )
         };
-        AttributedFinding { records, incident, is_at_final_stop }
+        AttributedFinding {
+            records,
+            incident,
+            is_at_final_stop,
+        }
     };
     findings.into_iter().map(attributed).collect()
 }
 
 /// How an application stopped working without a step that ended it.
 fn halt(app: &App) -> Option<&'static str> {
-    if app.has_crashed() { Some("crashed") } else { (!app.stalls().is_empty()).then_some("stalled") }
+    if app.has_crashed() {
+        Some("crashed")
+    } else {
+        (!app.stalls().is_empty()).then_some("stalled")
+    }
 }
 
 /// Whether something other than a filter can explain missing outputs.
 fn may_have_lost_outputs(app: &App) -> bool {
-    let mut permanent = (-1..=ERROR_CODE_MAX).map(ErrorCode).filter(|code| !code.is_retriable());
-    let was_rejected = permanent.any(|code| app.counts.errors.contains_key(&format!("Produce {}", code.name())));
-    was_rejected || !app.skips.is_empty() || [app.failed, app.audit.lost, app.audit.skipped].iter().any(|count| *count > Some(0))
+    let mut permanent = (-1..=ERROR_CODE_MAX)
+        .map(ErrorCode)
+        .filter(|code| !code.is_retriable());
+    let was_rejected = permanent.any(|code| {
+        app.counts
+            .errors
+            .contains_key(&format!("Produce {}", code.name()))
+    });
+    was_rejected
+        || !app.skips.is_empty()
+        || [app.failed, app.audit.lost, app.audit.skipped]
+            .iter()
+            .any(|count| *count > Some(0))
 }
 
-/// Unread inputs are only lag if they came after the faults. Earlier ones could still be lost or duplicated.
+/// Unread inputs are only lag if they came after the faults. Earlier ones could still be lost or
+/// duplicated.
 fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Option<String> {
-    let of_steps = incidents.iter().filter(|incident| !incident.steps.is_empty());
-    let faults_end_ms = of_steps.map(|incident| incident.end_ms.unwrap_or(incident.start_ms)).max()?;
+    let of_steps = incidents
+        .iter()
+        .filter(|incident| !incident.steps.is_empty());
+    let faults_end_ms = of_steps
+        .map(|incident| incident.end_ms.unwrap_or(incident.start_ms))
+        .max()?;
     let from_ms = unread_from_ms.filter(|from_ms| *from_ms < faults_end_ms)?;
     Some(format!(
-        "inputs from {} s on were still unread, and the faults lasted until {} s; lengthen `phases.settle`, or lower the input's rate",
+        "inputs from {} s on were still unread, and the faults lasted until {} s; lengthen \
+         `phases.settle`, or lower the input's rate",
         seconds(from_ms * 1_000),
         seconds(faults_end_ms * 1_000)
     ))
@@ -245,32 +360,82 @@ fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Opti
 
 fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
     let apps = apps_of_flow(&result, all_apps.iter());
-    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, may_be_filter, outcome, took_ms, .. } = result;
-    let FlowOutcome { counts, latency, findings, unknown, unread_from_ms } = outcome;
+    let FlowResult {
+        name,
+        from,
+        to,
+        dead_letter,
+        is_exactly_once,
+        keeps_order,
+        may_be_filter,
+        outcome,
+        took_ms,
+        ..
+    } = result;
+    let FlowOutcome {
+        counts,
+        latency,
+        findings,
+        unknown,
+        unread_from_ms,
+    } = outcome;
     let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));
     let own = || all_apps.iter().filter(|app| apps.contains(&app.name));
     let halted = own().find_map(|app| Some((app, halt(app)?)));
     // The application's own reason decides the run, so this is no further one.
-    let unchecked = halted.filter(|_| counts.unread > Some(0)).map(|(app, how)| format!("; `{}` {how}", app.name));
+    let unchecked = halted
+        .filter(|_| counts.unread > Some(0))
+        .map(|(app, how)| format!("; `{}` {how}", app.name));
     if halted.is_none() {
         unknown.extend(unreached_faults(unread_from_ms, incidents));
     }
-    let is_lag = halted.is_none() && own().all(|app| app.exits.is_empty() || !app.running.is_empty());
-    let may_be_filter =
-        may_be_filter && halted.is_none() && !own().any(may_have_lost_outputs) && is_unrelated_to_steps(&findings, incidents);
+    let is_lag =
+        halted.is_none() && own().all(|app| app.exits.is_empty() || !app.running.is_empty());
+    let may_be_filter = may_be_filter
+        && halted.is_none()
+        && !own().any(may_have_lost_outputs)
+        && is_unrelated_to_steps(&findings, incidents);
     let findings = attribute(findings, &apps, incidents, all_apps);
     let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);
     let mut broken = Vec::new();
     let mut broken_kinds = Vec::new();
     for (kind, count, is_required, what) in [
-        (FindingKind::Missing, counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
-        (FindingKind::Unexpected, counts.unexpected, true, "had an output, although they do not meet `when`"),
-        (FindingKind::Duplicated, counts.duplicated, is_exactly_once, "had more than one output"),
-        (FindingKind::OutOfOrder, counts.out_of_order, keeps_order, "had an output out of order for its key"),
+        (
+            FindingKind::Missing,
+            counts.missing,
+            true,
+            if may_be_filter {
+                FILTER_HINT
+            } else {
+                "had no output"
+            },
+        ),
+        (
+            FindingKind::Unexpected,
+            counts.unexpected,
+            true,
+            "had an output, although they do not meet `when`",
+        ),
+        (
+            FindingKind::Duplicated,
+            counts.duplicated,
+            is_exactly_once,
+            "had more than one output",
+        ),
+        (
+            FindingKind::OutOfOrder,
+            counts.out_of_order,
+            keeps_order,
+            "had an output out of order for its key",
+        ),
     ] {
         if let Some(count) = count.filter(|count| *count > 0 && is_required) {
             broken_kinds.push(kind);
-            broken.push(format!("{} of {} {what}", grouped(count), counted(counts.inputs.unwrap_or(0) as usize, "input")));
+            broken.push(format!(
+                "{} of {} {what}",
+                grouped(count),
+                counted(counts.inputs.unwrap_or(0) as usize, "input")
+            ));
         }
     }
     let verdict = match (broken.is_empty(), unknown.is_empty() && unchecked.is_none()) {
@@ -278,7 +443,11 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         (true, false) => Verdict::Unknown,
         (true, true) => Verdict::Pass,
     };
-    let guarantee = if is_exactly_once { "exactly-once" } else { "at-least-once" };
+    let guarantee = if is_exactly_once {
+        "exactly-once"
+    } else {
+        "at-least-once"
+    };
     let summary = format!(
         "{name} ({guarantee}): {}{}{}",
         verdict.word(),
@@ -308,24 +477,57 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
 
 /// Missing and duplicated inputs always appear; the other counts only when there are some.
 fn counts_text(counts: &FlowCounts, is_lag: bool, is_from_topic: bool) -> String {
-    let Some((inputs, outputs)) = counts.inputs.zip(counts.outputs) else { return String::new() };
-    let mut text = format!("; {}, {}", counted(inputs as usize, "input"), counted(outputs as usize, "output"));
-    for (count, name) in [(counts.missing, "missing"), (counts.duplicated, "duplicated")] {
-        text += &count.map_or_else(|| format!(", {name} unknown"), |count| format!(", {} {name}", grouped(count)));
+    let Some((inputs, outputs)) = counts.inputs.zip(counts.outputs) else {
+        return String::new();
+    };
+    let mut text = format!(
+        "; {}, {}",
+        counted(inputs as usize, "input"),
+        counted(outputs as usize, "output")
+    );
+    for (count, name) in [
+        (counts.missing, "missing"),
+        (counts.duplicated, "duplicated"),
+    ] {
+        text += &count.map_or_else(
+            || format!(", {name} unknown"),
+            |count| format!(", {} {name}", grouped(count)),
+        );
     }
     for (count, name) in [
         (counts.unexpected, "unexpected"),
         (counts.filtered, "filtered out"),
         (counts.dead_lettered, "dead-lettered"),
         (counts.out_of_order, "out of order"),
-        (counts.without_input, if is_from_topic { "without input" } else { "without input when `source` ran" }),
-        (counts.unread, if is_lag { "unprocessed (lag)" } else { "unprocessed" }),
+        (
+            counts.without_input,
+            if is_from_topic {
+                "without input"
+            } else {
+                "without input when `source` ran"
+            },
+        ),
+        (
+            counts.unread,
+            if is_lag {
+                "unprocessed (lag)"
+            } else {
+                "unprocessed"
+            },
+        ),
         (counts.unconfirmed, "unconfirmed"),
-        (counts.before_start, "from before the application's first offset"),
+        (
+            counts.before_start,
+            "from before the application's first offset",
+        ),
         (counts.repeated_inputs, "repeated in the input"),
         (counts.poison, "poison"),
     ] {
-        text.extend(count.filter(|count| *count > 0).map(|count| format!(", {} {name}", grouped(count))));
+        text.extend(
+            count
+                .filter(|count| *count > 0)
+                .map(|count| format!(", {} {name}", grouped(count))),
+        );
     }
     text
 }
@@ -341,12 +543,29 @@ impl CommandKind {
 
 fn command(result: CommandResult) -> Command {
     let (verdict, how) = match result.exit_code {
-        Some(TERMINATED) if result.was_stopped => (Verdict::Pass, "ran until it was stopped".to_owned()),
-        Some(code) => (if code == 0 { Verdict::Pass } else { Verdict::Fail }, format!("exited with code {code}")),
+        Some(TERMINATED) if result.was_stopped => {
+            (Verdict::Pass, "ran until it was stopped".to_owned())
+        }
+        Some(code) => (
+            if code == 0 {
+                Verdict::Pass
+            } else {
+                Verdict::Fail
+            },
+            format!("exited with code {code}"),
+        ),
         None => (Verdict::Unknown, result.unknown.clone().unwrap_or_default()),
     };
-    let last = result.last_output.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
-    Command { summary: format!("the {} `{}` {how}{last}", result.kind.label(), result.name), verdict, result }
+    let last = result
+        .last_output
+        .last()
+        .map(|line| format!(": {}", line.trim()))
+        .unwrap_or_default();
+    Command {
+        summary: format!("the {} `{}` {how}{last}", result.kind.label(), result.name),
+        verdict,
+        result,
+    }
 }
 
 #[cfg(test)]
@@ -355,22 +574,37 @@ mod tests {
     use crate::analyze::apps::model::{AppHang, AppWork};
     use crate::record::apps::StallKind;
 
-    /// A restart with an outage from 10 to 29 s, a kill with one from 30 to 57 s, and a fault from 70 s that is never repaired.
+    /// A restart with an outage from 10 to 29 s, a kill with one from 30 to 57 s, and a fault from
+    /// 70 s that is never repaired.
     fn incidents() -> [Incident; 3] {
-        [(1, 10_000, Some(12_000), 19_000), (2, 30_000, Some(31_000), 27_000), (3, 70_000, None, 5_000)].map(
-            |(incident, start_ms, end_ms, longest_outage_ms)| Incident {
-                incident,
-                steps: vec![incident],
-                start_ms,
-                end_ms,
-                longest_outage_ms,
-                ..Incident::default()
-            },
-        )
+        [
+            (1, 10_000, Some(12_000), 19_000),
+            (2, 30_000, Some(31_000), 27_000),
+            (3, 70_000, None, 5_000),
+        ]
+        .map(|(incident, start_ms, end_ms, longest_outage_ms)| Incident {
+            incident,
+            steps: vec![incident],
+            start_ms,
+            end_ms,
+            longest_outage_ms,
+            ..Incident::default()
+        })
     }
 
-    fn finding(kind: FindingKind, (first_ms, last_ms): (i64, i64), repeated_ms: Option<i64>) -> FlowFinding {
-        FlowFinding { kind, count: 1, first_ms: Some(first_ms), last_ms: Some(last_ms), repeated_ms, examples: Vec::new() }
+    fn finding(
+        kind: FindingKind,
+        (first_ms, last_ms): (i64, i64),
+        repeated_ms: Option<i64>,
+    ) -> FlowFinding {
+        FlowFinding {
+            kind,
+            count: 1,
+            first_ms: Some(first_ms),
+            last_ms: Some(last_ms),
+            repeated_ms,
+            examples: Vec::new(),
+        }
     }
 
     #[test]
@@ -383,23 +617,35 @@ mod tests {
             ((69_900, 69_950), Some(69_960), 3),
         ] {
             let duplicates = finding(FindingKind::Duplicated, inputs_ms, repeated_ms);
-            assert_eq!(incident_of(&duplicates, &[], &incidents()), Some(expected), "{duplicates:?}");
+            assert_eq!(
+                incident_of(&duplicates, &[], &incidents()),
+                Some(expected),
+                "{duplicates:?}"
+            );
         }
     }
 
     #[test]
     fn only_a_loss_that_outlasts_every_step_suggests_a_filter() {
-        let is_unrelated =
-            |inputs_ms, incidents: &[Incident]| is_unrelated_to_steps(&[finding(FindingKind::Missing, inputs_ms, None)], incidents);
+        let is_unrelated = |inputs_ms, incidents: &[Incident]| {
+            is_unrelated_to_steps(&[finding(FindingKind::Missing, inputs_ms, None)], incidents)
+        };
         assert!(is_unrelated((-2_000, 90_000), &incidents()) && is_unrelated((1_000, 2_000), &[]));
-        assert!(!is_unrelated((-2_000, 10_000), &incidents()) && !is_unrelated((11_000, 90_000), &incidents()));
-        let seldom = [(-2_000, -2_000), (90_000, 90_000)].map(|inputs_ms| finding(FindingKind::Missing, inputs_ms, None));
+        assert!(
+            !is_unrelated((-2_000, 10_000), &incidents())
+                && !is_unrelated((11_000, 90_000), &incidents())
+        );
+        let seldom = [(-2_000, -2_000), (90_000, 90_000)]
+            .map(|inputs_ms| finding(FindingKind::Missing, inputs_ms, None));
         assert!(is_unrelated_to_steps(&seldom, &incidents()));
     }
 
     #[test]
     fn unread_inputs_are_only_lag_if_they_came_after_every_fault() {
-        let end_ms = incidents().last().map(|incident| incident.end_ms.unwrap_or(incident.start_ms)).unwrap();
+        let end_ms = incidents()
+            .last()
+            .map(|incident| incident.end_ms.unwrap_or(incident.start_ms))
+            .unwrap();
         assert!(unreached_faults(Some(end_ms - 1), &incidents()).is_some());
         assert_eq!(unreached_faults(Some(end_ms), &incidents()), None);
         assert_eq!(unreached_faults(None, &incidents()), None);
@@ -408,8 +654,13 @@ mod tests {
 
     /// The flow of one application, with 100 inputs and 60 outputs.
     fn flow_of(app: App, missing: u64, unread: u64) -> Flow {
-        let counts =
-            FlowCounts { inputs: Some(100), outputs: Some(60), missing: Some(missing), unread: Some(unread), ..FlowCounts::default() };
+        let counts = FlowCounts {
+            inputs: Some(100),
+            outputs: Some(60),
+            missing: Some(missing),
+            unread: Some(unread),
+            ..FlowCounts::default()
+        };
         flow(result_of(std::slice::from_ref(&app), counts), &[], &[app])
     }
 
@@ -423,7 +674,10 @@ mod tests {
             keeps_order: false,
             apps: apps.iter().map(|app| app.name.clone()).collect(),
             may_be_filter: true,
-            outcome: FlowOutcome { counts, ..FlowOutcome::default() },
+            outcome: FlowOutcome {
+                counts,
+                ..FlowOutcome::default()
+            },
             took_ms: 0,
         }
     }
@@ -437,8 +691,15 @@ mod tests {
             app.outputs = [output.into()].into();
             app
         });
-        for (to, expected) in [(Some("invoices"), &["bill"][..]), (Some("never-written"), &["bill", "ship"]), (None, &["bill", "ship"])] {
-            let result = FlowResult { to: to.map(TopicName::from), ..result_of(&apps, FlowCounts::default()) };
+        for (to, expected) in [
+            (Some("invoices"), &["bill"][..]),
+            (Some("never-written"), &["bill", "ship"]),
+            (None, &["bill", "ship"]),
+        ] {
+            let result = FlowResult {
+                to: to.map(TopicName::from),
+                ..result_of(&apps, FlowCounts::default())
+            };
             assert_eq!(flow(result, &[], &apps).apps, expected, "{to:?}");
         }
     }
@@ -458,7 +719,10 @@ mod tests {
         };
         let mut app = App::default();
         app.name = "a".to_owned();
-        app.work = Some(AppWork { stalls: vec![hang], ..AppWork::default() });
+        app.work = Some(AppWork {
+            stalls: vec![hang],
+            ..AppWork::default()
+        });
         app
     }
 
@@ -466,8 +730,15 @@ mod tests {
     fn unprocessed_inputs_are_lag_only_while_the_application_works() {
         let working = flow_of(App::default(), 0, 40);
         let stalled = flow_of(hanging(), 0, 40);
-        assert!(working.verdict == Verdict::Pass && working.summary.ends_with("40 unprocessed (lag)"), "{working:?}");
-        assert!(stalled.verdict == Verdict::Unknown && stalled.summary.ends_with("40 unprocessed; `a` stalled"), "{stalled:?}");
+        assert!(
+            working.verdict == Verdict::Pass && working.summary.ends_with("40 unprocessed (lag)"),
+            "{working:?}"
+        );
+        assert!(
+            stalled.verdict == Verdict::Unknown
+                && stalled.summary.ends_with("40 unprocessed; `a` stalled"),
+            "{stalled:?}"
+        );
     }
 
     #[test]
@@ -477,15 +748,30 @@ mod tests {
             app.counts.errors.insert(format!("Produce {error}"), 1);
             app
         };
-        let apps = [App::default(), with_error("NOT_LEADER_OR_FOLLOWER"), with_error("MESSAGE_TOO_LARGE"), hanging()];
-        assert_eq!(apps.map(|app| flow_of(app, 40, 0).broken[0].contains("is a filter")), [true, true, false, false]);
+        let apps = [
+            App::default(),
+            with_error("NOT_LEADER_OR_FOLLOWER"),
+            with_error("MESSAGE_TOO_LARGE"),
+            hanging(),
+        ];
+        assert_eq!(
+            apps.map(|app| flow_of(app, 40, 0).broken[0].contains("is a filter")),
+            [true, true, false, false]
+        );
     }
 
     #[test]
     fn dead_letters_belong_to_an_incident_only_if_there_are_none_without_one() {
         let attributed = |times_ms: &[i64]| {
-            let findings = times_ms.iter().map(|ms| finding(FindingKind::DeadLettered, (*ms, *ms), None)).collect();
-            Vec::from_iter(attribute(findings, &[], &incidents(), &[]).iter().map(|finding| finding.incident))
+            let findings = times_ms
+                .iter()
+                .map(|ms| finding(FindingKind::DeadLettered, (*ms, *ms), None))
+                .collect();
+            Vec::from_iter(
+                attribute(findings, &[], &incidents(), &[])
+                    .iter()
+                    .map(|finding| finding.incident),
+            )
         };
         assert_eq!(attributed(&[9_500, 31_000]), [Some(1), Some(2)]);
         assert_eq!(attributed(&[1_000, 31_000]), [None, None]);

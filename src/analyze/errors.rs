@@ -1,4 +1,5 @@
-//! The errors behind failed records, failed commits and clients that did not recover, worded once for every summary.
+//! The errors behind failed records, failed commits and clients that did not recover, worded once
+//! for every summary.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,13 +51,18 @@ pub(crate) struct ClientError {
 impl ClientError {
     /// Without its full stop.
     pub(crate) fn message(&self) -> Option<&str> {
-        let message = self.message.strip_suffix('.').filter(|rest| !rest.ends_with('.')).unwrap_or(&self.message);
+        let message = self
+            .message
+            .strip_suffix('.')
+            .filter(|rest| !rest.ends_with('.'))
+            .unwrap_or(&self.message);
         Some(message).filter(|message| !message.is_empty())
     }
 
     /// `: "Too large"`, or nothing.
     fn quotation(&self) -> String {
-        self.message().map_or_else(String::new, |message| format!(": \"{message}\""))
+        self.message()
+            .map_or_else(String::new, |message| format!(": \"{message}\""))
     }
 
     pub(crate) fn describe(&self) -> String {
@@ -74,7 +80,10 @@ pub(crate) struct Errors {
 
 impl Errors {
     pub(crate) fn all(&self, apps: &[App]) -> Vec<ClientError> {
-        let on_wire = apps.iter().filter(|app| app.is_process()).flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
+        let on_wire = apps
+            .iter()
+            .filter(|app| app.is_process())
+            .flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
         self.all.iter().cloned().chain(on_wire).collect()
     }
 
@@ -86,7 +95,14 @@ impl Errors {
         later.order_by_key(|error| Reverse(error.count));
         let omitted = later.split_off(later.len().min(SHOWN_MAX - 1)).len();
         later.order_by_key(|error| error.first_us);
-        let text = |error: &ClientError| format!("{}, first at {} s{}", error.what, seconds(error.first_us), error.quotation());
+        let text = |error: &ClientError| {
+            format!(
+                "{}, first at {} s{}",
+                error.what,
+                seconds(error.first_us),
+                error.quotation()
+            )
+        };
         let more = (omitted > 0).then(|| format!("and {} of error", counted(omitted, "more kind")));
         (!all.is_empty()).then(|| joined(all.iter().chain(&later).map(text).chain(more), "; "))
     }
@@ -95,33 +111,77 @@ impl Errors {
 impl Analysis {
     /// The errors of records and consumers that occurred in this time.
     pub(in crate::analyze) fn main_error(&self, during_us: Range<i64>) -> Errors {
-        let writers = self.errors.sums().filter(|(key, _)| key.is_failure()).map(|(key, _)| key.group.clone()).collect_tree();
-        Errors { all: [self.errors_of_records(&during_us), self.errors_of_consumers(&during_us)].concat(), writers }
+        let writers = self
+            .errors
+            .sums()
+            .filter(|(key, _)| key.is_failure())
+            .map(|(key, _)| key.group.clone())
+            .collect_tree();
+        Errors {
+            all: [
+                self.errors_of_records(&during_us),
+                self.errors_of_consumers(&during_us),
+            ]
+            .concat(),
+            writers,
+        }
     }
 
-    /// The errors of records, and the retried errors that lasted until records failed: a timeout does not name them.
+    /// The errors of records, and the retried errors that lasted until records failed: a timeout
+    /// does not name them.
     fn errors_of_records(&self, during_us: &Range<i64>) -> Vec<ClientError> {
-        let is_during = |sum: &ErrorSum| sum.first_us < during_us.end && sum.last_us >= during_us.start;
-        let failures = Vec::from_iter(self.errors.sums().filter(|(key, sum)| key.is_failure() && is_during(sum)));
+        let is_during =
+            |sum: &ErrorSum| sum.first_us < during_us.end && sum.last_us >= during_us.start;
+        let failures = Vec::from_iter(
+            self.errors
+                .sums()
+                .filter(|(key, sum)| key.is_failure() && is_during(sum)),
+        );
         let led_to_failure = |(key, sum): &(&ErrorKey, &ErrorSum)| {
-            let mut own = failures.iter().filter(|(failure, _)| failure.group == key.group);
+            let mut own = failures
+                .iter()
+                .filter(|(failure, _)| failure.group == key.group);
             key.is_retry()
                 && own.clone().all(|(failure, _)| failure.code != key.code)
-                && own.any(|(_, failed)| (sum.first_us..=sum.last_us + LAST_RETRY_US).contains(&failed.first_us))
+                && own.any(|(_, failed)| {
+                    (sum.first_us..=sum.last_us + LAST_RETRY_US).contains(&failed.first_us)
+                })
         };
-        failures.iter().copied().chain(self.errors.sums().filter(led_to_failure)).map(of_records).collect()
+        failures
+            .iter()
+            .copied()
+            .chain(self.errors.sums().filter(led_to_failure))
+            .map(of_records)
+            .collect()
     }
 
-    /// Consumers retry most errors, so theirs count only if commits failed, or if they read nothing afterwards.
+    /// Consumers retry most errors, so theirs count only if commits failed, or if they read nothing
+    /// afterwards.
     fn errors_of_consumers(&self, during_us: &Range<i64>) -> Vec<ClientError> {
         let mut all = Vec::new();
         for consumer in self.consumers.named(None) {
-            let group = self.consumer_groups().iter().find(|group| group.name == consumer.name && !group.is_app);
-            let has_failed =
-                group.is_some_and(|of| of.totals.commit_failures > 0 || of.history.pauses.iter().any(|(_, pause)| pause.is_hang()));
-            let from_second = consumer.last_read.filter(|_| !has_failed).map_or(i64::MIN, |second| second + 1);
-            for (kind, (count, seconds)) in consumer.error_times.iter().filter(|(_, (_, seconds))| seconds.end > from_second) {
-                let what = format!("`{}` had {}", consumer.name, counted(*count as usize, &format!("{} error", error_name(kind))));
+            let group = self
+                .consumer_groups()
+                .iter()
+                .find(|group| group.name == consumer.name && !group.is_app);
+            let has_failed = group.is_some_and(|of| {
+                of.totals.commit_failures > 0
+                    || of.history.pauses.iter().any(|(_, pause)| pause.is_hang())
+            });
+            let from_second = consumer
+                .last_read
+                .filter(|_| !has_failed)
+                .map_or(i64::MIN, |second| second + 1);
+            for (kind, (count, seconds)) in consumer
+                .error_times
+                .iter()
+                .filter(|(_, (_, seconds))| seconds.end > from_second)
+            {
+                let what = format!(
+                    "`{}` had {}",
+                    consumer.name,
+                    counted(*count as usize, &format!("{} error", error_name(kind)))
+                );
                 let client = consumer.name.clone();
                 let first_us = seconds.start * SECOND_US;
                 let error = ClientError {
@@ -143,21 +203,37 @@ impl Analysis {
     }
 }
 
-/// The failed requests of an application: its writes if it reported failures that no record's error explains, its commits while they kept
-/// failing, and all of them during a stall that never ended.
+/// The failed requests of an application: its writes if it reported failures that no record's error
+/// explains, its commits while they kept failing, and all of them during a stall that never ended.
 fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
-    let stalled_second = app.stalls().iter().map(|stall| stall.start_ms.div_euclid(1_000)).min();
-    let commits = app.work.as_ref().and_then(|work| work.commit_failures.as_ref());
-    let commits_ms = commits.map(|failures| failures.start_ms..failures.start_ms + failures.duration_ms).unwrap_or_default();
+    let stalled_second = app
+        .stalls()
+        .iter()
+        .map(|stall| stall.start_ms.div_euclid(1_000))
+        .min();
+    let commits = app
+        .work
+        .as_ref()
+        .and_then(|work| work.commit_failures.as_ref());
+    let commits_ms = commits
+        .map(|failures| failures.start_ms..failures.start_ms + failures.duration_ms)
+        .unwrap_or_default();
     let is_of_failure = |(api, error): (&str, &str), second: i64| match api {
         "Produce" if has_record_errors => false,
         "Produce" if app.failed > Some(0) => true,
         "OffsetCommit" | "TxnOffsetCommit" if commits_ms.contains(&(second * 1_000)) => true,
-        _ => stalled_second.is_some_and(|from| second >= from) && !error_named(error).is_some_and(|code| code.is_routine(api_key(api))),
+        _ => {
+            stalled_second.is_some_and(|from| second >= from)
+                && !error_named(error).is_some_and(|code| code.is_routine(api_key(api)))
+        }
     };
     let mut sums: BTreeMap<(&str, &str), (u64, i64)> = BTreeMap::new();
     for second in &app.seconds {
-        let errors = second.counts.errors.iter().filter_map(|(key, count)| Some((key.split_once(' ')?, count)));
+        let errors = second
+            .counts
+            .errors
+            .iter()
+            .filter_map(|(key, count)| Some((key.split_once(' ')?, count)));
         for (key, count) in errors.filter(|(key, _)| is_of_failure(*key, second.second)) {
             let (sum, first) = sums.entry(key).or_insert((0, second.second));
             *sum += count;
@@ -165,7 +241,11 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
         }
     }
     let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
-        let what = format!("{} of `{}` failed with {error}", counted(count as usize, &format!("{api} request")), app.name);
+        let what = format!(
+            "{} of `{}` failed with {error}",
+            counted(count as usize, &format!("{api} request")),
+            app.name
+        );
         ClientError {
             client: app.name.clone(),
             first_us: second * SECOND_US,
@@ -181,18 +261,33 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
 }
 
 fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
-    let name = broker_code(&key.kind, key.code).map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
+    let name = broker_code(&key.kind, key.code)
+        .map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
     let records = counted(sum.count as usize, "record");
     let group = &key.group;
     let (unit, what) = match key.outcome.as_str() {
         // One event can stand for several batches.
-        _ if key.is_retry() => {
-            (Counted::Errors, format!("`{group}` retried at least {} after {name}", counted(sum.count as usize, "time")))
-        }
-        "failed" => (Counted::FailedRecords, format!("{records} of `{group}` failed with {name}")),
-        _ => (Counted::IndeterminateRecords, format!("{records} of `{group}` became indeterminate with {name}")),
+        _ if key.is_retry() => (
+            Counted::Errors,
+            format!(
+                "`{group}` retried at least {} after {name}",
+                counted(sum.count as usize, "time")
+            ),
+        ),
+        "failed" => (
+            Counted::FailedRecords,
+            format!("{records} of `{group}` failed with {name}"),
+        ),
+        _ => (
+            Counted::IndeterminateRecords,
+            format!("{records} of `{group}` became indeterminate with {name}"),
+        ),
     };
-    let message = if key.is_retry() { Masked::default() } else { one_line(sum.message(key)) };
+    let message = if key.is_retry() {
+        Masked::default()
+    } else {
+        one_line(sum.message(key))
+    };
     ClientError {
         client: group.clone(),
         first_us: sum.first_us,
@@ -212,11 +307,28 @@ mod tests {
     use crate::record::event::Event;
     use crate::record::sample::Sample;
 
-    fn failed(sample: Sample, second: i64, (outcome, kind, code, text): (&str, &str, Option<i16>, &str), count: u64) -> Sample {
+    fn failed(
+        sample: Sample,
+        second: i64,
+        (outcome, kind, code, text): (&str, &str, Option<i16>, &str),
+        count: u64,
+    ) -> Sample {
         let [group, outcome, kind, text] = ["g", outcome, kind, text].map(str::to_owned);
         let first_us = second * SECOND_US;
         let last_us = second * SECOND_US;
-        sample.at(second * 1_000, Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us })
+        sample.at(
+            second * 1_000,
+            Event::RecordErrors {
+                group,
+                outcome,
+                kind,
+                code,
+                text,
+                count,
+                first_us,
+                last_us,
+            },
+        )
     }
 
     fn retried(sample: Sample, second: i64, code: i16) -> Sample {
@@ -224,35 +336,71 @@ mod tests {
         let topic = "t".into();
         let producer = ProducerIndex(0);
         let partition = PartitionIndex(0);
-        sample
-            .at(second * 1_000, Event::BatchError { group, producer, topic, partition, node: BrokerId(1), code, retried: true, records: 1 })
+        sample.at(
+            second * 1_000,
+            Event::BatchError {
+                group,
+                producer,
+                topic,
+                partition,
+                node: BrokerId(1),
+                code,
+                retried: true,
+                records: 1,
+            },
+        )
     }
 
     fn errors(sample: &Sample) -> Option<String> {
-        Analysis::of_sample(sample).main_error(i64::MIN..i64::MAX).sentence(&[])
+        Analysis::of_sample(sample)
+            .main_error(i64::MIN..i64::MAX)
+            .sentence(&[])
     }
 
     #[test]
     fn the_earliest_error_leads_and_the_most_frequent_ones_follow() {
-        let sample = failed(Sample::new(&[("g", 1)]), 2, ("failed", "MessageSizeTooLarge", Some(10), "Too\nlarge."), 1);
+        let sample = failed(
+            Sample::new(&[("g", 1)]),
+            2,
+            ("failed", "MessageSizeTooLarge", Some(10), "Too\nlarge."),
+            1,
+        );
         let sample = failed(sample, 3, ("failed", "Rare", None, ""), 2);
         let sample = failed(sample, 4, ("failed", "QueueFull", Some(-184), ""), 30);
         let sample = failed(sample, 5, ("late_failed", "Late", None, ""), 9_000);
-        let sample = failed(sample, 9, ("indeterminate", "KafkaException", None, "Closed"), 5_000);
-        let expected = "1 record of `g` failed with MESSAGE_TOO_LARGE, first at 2.0 s: \"Too large\"; \
-                        30 records of `g` failed with QueueFull, first at 4.0 s; \
-                        5,000 records of `g` became indeterminate with KafkaException, first at 9.0 s: \"Closed\"; and 1 more kind of error";
+        let sample = failed(
+            sample,
+            9,
+            ("indeterminate", "KafkaException", None, "Closed"),
+            5_000,
+        );
+        let expected = "1 record of `g` failed with MESSAGE_TOO_LARGE, first at 2.0 s: \"Too \
+                        large\"; 30 records of `g` failed with QueueFull, first at 4.0 s; 5,000 \
+                        records of `g` became indeterminate with KafkaException, first at 9.0 s: \
+                        \"Closed\"; and 1 more kind of error";
         assert_eq!(errors(&sample).unwrap(), expected);
     }
 
     #[test]
     fn a_retried_error_counts_only_if_it_lasts_until_records_fail() {
-        let sample =
-            [(1, 6), (20, 19), (29, 19)].into_iter().fold(Sample::new(&[("g", 1)]), |sample, (at, code)| retried(sample, at, code));
+        let sample = [(1, 6), (20, 19), (29, 19)]
+            .into_iter()
+            .fold(Sample::new(&[("g", 1)]), |sample, (at, code)| {
+                retried(sample, at, code)
+            });
         assert_eq!(errors(&sample), None);
         let expected = "`g` retried at least 2 times after NOT_ENOUGH_REPLICAS, first at 20.0 s; \
                         7 records of `g` failed with TimeoutException, first at 30.0 s";
-        assert_eq!(errors(&failed(sample, 30, ("failed", "TimeoutException", None, ""), 7)).unwrap(), expected);
+        assert_eq!(
+            errors(&failed(
+                sample,
+                30,
+                ("failed", "TimeoutException", None, ""),
+                7
+            ))
+            .unwrap(),
+            expected
+        );
     }
 
     #[test]
@@ -266,6 +414,9 @@ mod tests {
             }))
         };
         assert_eq!(stops_at(10), None);
-        assert_eq!(stops_at(5).unwrap(), "`reader` had 6 TOPIC_AUTHORIZATION_FAILED errors, first at 5.0 s");
+        assert_eq!(
+            stops_at(5).unwrap(),
+            "`reader` had 6 TOPIC_AUTHORIZATION_FAILED errors, first at 5.0 s"
+        );
     }
 }

@@ -3,7 +3,9 @@
 use crate::analyze::findings::ExpectationFinding;
 use crate::analyze::incident::damage::model::Harm;
 use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
-use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
+use crate::model::{
+    Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain,
+};
 use crate::record::event::Event;
 
 /// The event that records an expectation, so that the verdict follows from events alone.
@@ -44,7 +46,17 @@ pub(crate) struct Expected {
 
 impl Expected {
     pub(crate) fn from_event(event: &Event) -> Option<Self> {
-        let Event::Expected { metric, group, window, except, comparison, value } = event else { return None };
+        let Event::Expected {
+            metric,
+            group,
+            window,
+            except,
+            comparison,
+            value,
+        } = event
+        else {
+            return None;
+        };
         Some(Self {
             name: metric.clone(),
             metric: MetricId::find(metric),
@@ -56,32 +68,46 @@ impl Expected {
         })
     }
 
-    /// Whether it names this group and sets its acknowledged records, or requires some to fail. The plan then overrides the built-in check
-    /// for a group without any acknowledgement.
+    /// Whether it names this group and sets its acknowledged records, or requires some to fail. The
+    /// plan then overrides the built-in check for a group without any acknowledgement.
     pub(crate) fn covers_acks(&self, group: &str) -> bool {
         let applies = match self.metric {
             Some(MetricId::Records(Fate::Ok)) => true,
-            Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_zero(),
+            Some(
+                MetricId::Records(Fate::Failed | Fate::Indeterminate)
+                | MetricId::RecordsFailedPercent,
+            ) => !self.allows_zero(),
             _ => false,
         };
         applies && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
 
-    /// Whether it names this group, and can be met only if sends fail: it limits the acknowledged records, or requires others.
+    /// Whether it names this group, and can be met only if sends fail: it limits the acknowledged
+    /// records, or requires others.
     pub(crate) fn requires_failures(&self, group: &str) -> bool {
-        let allows_any_acknowledged = self.is_on(MetricId::Records(Fate::Ok)) && !self.is_upper_bound();
+        let allows_any_acknowledged =
+            self.is_on(MetricId::Records(Fate::Ok)) && !self.is_upper_bound();
         self.covers_acks(group) && !allows_any_acknowledged
     }
 
-    /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
+    /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the
+    /// generator can cause.
     pub(crate) fn is_about_damage(&self) -> bool {
         use GroupMetric::{PausedAtEnd, Unread};
         self.is_upper_bound()
             && match self.metric {
                 Some(MetricId::Audited(what)) => {
-                    matches!(what, Audited::Lost | Audited::Duplicated | Audited::OutOfOrder | Audited::Corrupt)
+                    matches!(
+                        what,
+                        Audited::Lost
+                            | Audited::Duplicated
+                            | Audited::OutOfOrder
+                            | Audited::Corrupt
+                    )
                 }
-                Some(MetricId::Group(what)) => what == PausedAtEnd || (what.needs_audit() && what != Unread),
+                Some(MetricId::Group(what)) => {
+                    what == PausedAtEnd || (what.needs_audit() && what != Unread)
+                }
                 other => other == Some(MetricId::OutageHang),
             }
     }
@@ -101,41 +127,76 @@ impl Expected {
 
     /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
     pub(crate) fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
-        let own = Self { group: Some(group.to_owned()), ..self.clone() };
+        let own = Self {
+            group: Some(group.to_owned()),
+            ..self.clone()
+        };
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
     }
 
     pub(crate) fn is_upper_bound(&self) -> bool {
-        self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_zero()
+        self.comparison()
+            .is_some_and(|comparison| !comparison.holds(f64::MAX, self.value))
+            && self.allows_zero()
     }
 
     /// Whether zero would meet it.
     fn allows_zero(&self) -> bool {
-        self.comparison().is_none_or(|comparison| comparison.holds(0.0, self.value))
+        self.comparison()
+            .is_none_or(|comparison| comparison.holds(0.0, self.value))
     }
 
     fn comparison(&self) -> Option<Comparison> {
-        Comparison::ALL.iter().find(|(_, sign)| *sign == self.comparison).map(|(comparison, _)| *comparison)
+        Comparison::ALL
+            .iter()
+            .find(|(_, sign)| *sign == self.comparison)
+            .map(|(comparison, _)| *comparison)
     }
 
     /// Whether it names this group and sets how many of its pairs may never recover.
     pub(crate) fn covers_hangs(&self, group: &str) -> bool {
-        let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
-        self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_whole_run()
+        let is_of_hangs = |metric| {
+            matches!(
+                metric,
+                MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd)
+            )
+        };
+        self.metric.is_some_and(is_of_hangs)
+            && self.group.as_deref() == Some(group)
+            && self.is_whole_run()
     }
 
-    /// Whether it covers the whole run. An expectation on one window does not disable the built-in checks.
+    /// Whether it covers the whole run. An expectation on one window does not disable the built-in
+    /// checks.
     fn is_whole_run(&self) -> bool {
-        self.window.as_ref().is_none_or(|window| *window == Window::Run)
+        self.window
+            .as_ref()
+            .is_none_or(|window| *window == Window::Run)
     }
 
-    /// A metric whose default window is the baseline must also hold after it. Pooling the two would dilute a percentile.
+    /// A metric whose default window is the baseline must also hold after it. Pooling the two would
+    /// dilute a percentile.
     pub(crate) fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
-        let Some(metric) = self.metric else { return self.finding(Err(Unknown::Metric)) };
-        let measure =
-            |window: &Window| measured.value_of(&MetricKey { metric, group: self.group.clone(), window: window.clone() }, &self.except);
-        let first = self.finding(measure(self.window.as_ref().unwrap_or(&metric.info().window)));
-        if self.window.is_some() || metric.info().window != Window::Baseline || !measured.analysis.has_time_after_baseline() {
+        let Some(metric) = self.metric else {
+            return self.finding(Err(Unknown::Metric));
+        };
+        let measure = |window: &Window| {
+            measured.value_of(
+                &MetricKey {
+                    metric,
+                    group: self.group.clone(),
+                    window: window.clone(),
+                },
+                &self.except,
+            )
+        };
+        let first = self.finding(measure(
+            self.window.as_ref().unwrap_or(&metric.info().window),
+        ));
+        if self.window.is_some()
+            || metric.info().window != Window::Baseline
+            || !measured.analysis.has_time_after_baseline()
+        {
             return first;
         }
         let mut after = match measure(&Window::After) {
@@ -145,12 +206,19 @@ impl Expected {
         };
         after.value_in_words += AFTER_BASELINE;
         after.unknown = after.unknown.map(|why| why + AFTER_BASELINE);
-        if self.severity(&after) > self.severity(&first) { after } else { first }
+        if self.severity(&after) > self.severity(&first) {
+            after
+        } else {
+            first
+        }
     }
 
-    /// Unmet is worse than unknown, and that is worse than met. Then the distance from the bound decides.
+    /// Unmet is worse than unknown, and that is worse than met. Then the distance from the bound
+    /// decides.
     fn severity(&self, finding: &ExpectationFinding) -> (u8, f64) {
-        let distance = finding.value.map_or(0.0, |value| (value - self.value).abs());
+        let distance = finding
+            .value
+            .map_or(0.0, |value| (value - self.value).abs());
         match finding.met {
             Some(true) => (0, -distance),
             None => (1, 0.0),
@@ -160,11 +228,18 @@ impl Expected {
 
     fn finding(&self, measurement: Result<f64, Unknown>) -> ExpectationFinding {
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
-        let known =
-            |value, met, words| ExpectationFinding { text: self.text(), value: Some(value), met, value_in_words: words, unknown: None };
+        let known = |value, met, words| ExpectationFinding {
+            text: self.text(),
+            value: Some(value),
+            met,
+            value_in_words: words,
+            unknown: None,
+        };
         let unknown = match measurement {
             Ok(value) => {
-                let met = self.comparison().map(|comparison| comparison.holds(value, self.value));
+                let met = self
+                    .comparison()
+                    .map(|comparison| comparison.holds(value, self.value));
                 return known(value, met, format!("{}{unit}", plain(value)));
             }
             Err(unknown) => unknown,
@@ -175,13 +250,20 @@ impl Expected {
             return known(count as f64, Some(met), format!("at least {count}"));
         }
         let value_in_words = NOT_MEASURED.to_owned();
-        ExpectationFinding { text: self.text(), value: None, met: None, value_in_words, unknown: Some(unknown.to_string()) }
+        ExpectationFinding {
+            text: self.text(),
+            value: None,
+            met: None,
+            value_in_words,
+            unknown: Some(unknown.to_string()),
+        }
     }
 
     /// The result, if it is the same for every value from this one on.
     fn holds_from(&self, least: f64) -> Option<bool> {
         let comparison = self.comparison()?;
-        let [first, others @ ..] = [least, least.max(self.value), f64::MAX].map(|value| comparison.holds(value, self.value));
+        let [first, others @ ..] = [least, least.max(self.value), f64::MAX]
+            .map(|value| comparison.holds(value, self.value));
         (others == [first; 2]).then_some(first)
     }
 

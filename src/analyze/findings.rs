@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::clients::{
-    ConsumerFinding, GroupFinding, LatencyFinding, ProcessFinding, Quantiles, RequestFinding, RequesterFinding, StageFinding, WindowFinding,
+    ConsumerFinding, GroupFinding, LatencyFinding, ProcessFinding, Quantiles, RequestFinding,
+    RequesterFinding, StageFinding, WindowFinding,
 };
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::findings::AuditFinding;
@@ -97,7 +98,8 @@ pub struct Findings {
     pub steps: Vec<StepFinding>,
     /// Stalls that no step explains, by group; only groups that had any.
     pub(crate) outside_steps: Vec<OutageMetrics>,
-    /// Stalls that began in the warm-up, while brokers and clients were cold. They are not part of the baseline.
+    /// Stalls that began in the warm-up, while brokers and clients were cold. They are not part of
+    /// the baseline.
     pub(crate) warm_up_stalls: Vec<OutageMetrics>,
     /// How each group's metadata caches followed each step that added partitions.
     pub growth: Vec<GrowthFinding>,
@@ -105,7 +107,8 @@ pub struct Findings {
     pub layers: Vec<LayerFinding>,
     /// The cost of probing the layers. `None` if no probe ran.
     pub(crate) probes: Option<ProbeFinding>,
-    /// The topics' contents compared with the outcomes that clients reported. `None` if they were not read back.
+    /// The topics' contents compared with the outcomes that clients reported. `None` if they were
+    /// not read back.
     pub(crate) audit: Option<AuditFinding>,
     /// The load generator's own health.
     pub(crate) generator: GeneratorFinding,
@@ -116,7 +119,8 @@ pub struct Findings {
     /// Events dropped because the event stream was full.
     #[serde(rename = "facts_lost")]
     pub(crate) events_lost: u64,
-    /// Client connections that the proxy could not accept or forward because of the open-file limit.
+    /// Client connections that the proxy could not accept or forward because of the open-file
+    /// limit.
     #[serde(rename = "relay_refused")]
     pub(crate) proxy_refused: u64,
     /// Warnings that do not change the verdict.
@@ -176,19 +180,32 @@ pub struct Findings {
 impl Findings {
     /// The producer groups, applications and consumer groups.
     pub(crate) fn clients(&self) -> impl Iterator<Item = &str> {
-        let consumer_groups = self.consumer_groups.iter().filter(|group| !group.is_app).map(|group| group.name.as_str());
-        self.groups.iter().map(|group| group.name.as_str()).chain(consumer_groups)
+        let consumer_groups = self
+            .consumer_groups
+            .iter()
+            .filter(|group| !group.is_app)
+            .map(|group| group.name.as_str());
+        self.groups
+            .iter()
+            .map(|group| group.name.as_str())
+            .chain(consumer_groups)
     }
 
-    /// The acknowledged records that the audit missed because retention or a step had deleted them. `None` selects all clients.
+    /// The acknowledged records that the audit missed because retention or a step had deleted them.
+    /// `None` selects all clients.
     pub(crate) fn deleted_records(&self, client: Option<&str>) -> u64 {
-        let deleted = self.damage.iter().filter(|damage| damage.is_planned && (client.is_none() || damage.group.as_deref() == client));
+        let deleted = self.damage.iter().filter(|damage| {
+            damage.is_planned && (client.is_none() || damage.group.as_deref() == client)
+        });
         deleted.map(|damage| damage.records).sum()
     }
 
     /// With [`Incident::rows`] in place of each incident.
     pub(crate) fn in_rows(&self) -> Self {
-        Self { incidents: self.incidents.iter().flat_map(Incident::rows).collect(), ..self.clone() }
+        Self {
+            incidents: self.incidents.iter().flat_map(Incident::rows).collect(),
+            ..self.clone()
+        }
     }
 
     /// The errors behind the run's failures, the earliest first. `None` without failures.
@@ -204,8 +221,18 @@ impl Findings {
 
     /// The incidents that affected clients, the worst first.
     pub(crate) fn by_severity(&self) -> Vec<&Incident> {
-        let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
-        incidents.order_by_key(|incident| (!incident.has_skips(), !incident.is_open(), -incident.longest_outage_ms));
+        let mut incidents: Vec<&Incident> = self
+            .incidents
+            .iter()
+            .filter(|incident| incident.cause != Cause::None)
+            .collect();
+        incidents.order_by_key(|incident| {
+            (
+                !incident.has_skips(),
+                !incident.is_open(),
+                -incident.longest_outage_ms,
+            )
+        });
         incidents
     }
 }
@@ -213,7 +240,8 @@ impl Findings {
 /// An expectation and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ExpectationFinding {
-    /// The expectation as written in the plan, such as `records.failed == 0 (steady) except step 1`.
+    /// The expectation as written in the plan, such as
+    /// `records.failed == 0 (steady) except step 1`.
     pub(crate) text: String,
     /// The metric's value; `None`: it could not be measured.
     pub(crate) value: Option<f64>,
@@ -237,7 +265,8 @@ pub struct CheckFinding {
     pub(crate) verdict: Verdict,
     /// Why it is not PASS, most severe first.
     pub reasons: Vec<String>,
-    /// For a step, the time from its request until its effect was observed. `None` if the check has no duration or never ended.
+    /// For a step, the time from its request until its effect was observed. `None` if the check has
+    /// no duration or never ended.
     pub(crate) for_ms: Option<i64>,
     /// The problems behind its reasons, by their positions in the run's list.
     #[serde(skip)]
@@ -245,7 +274,8 @@ pub struct CheckFinding {
 }
 
 impl CheckFinding {
-    /// Whether it is a step that did not have the planned effect, so that the run did not test the planned fault.
+    /// Whether it is a step that did not have the planned effect, so that the run did not test the
+    /// planned fault.
     #[must_use]
     pub fn is_unconfirmed_step(&self) -> bool {
         self.check == Check::Step && self.verdict != Verdict::Pass
@@ -337,11 +367,13 @@ pub struct GrowthFinding {
     pub producers: u64,
     /// Producers whose cache never showed the new count.
     pub never: u64,
-    /// Time from the step's observation (or else acknowledgement, or request) until the cache showed it. 0 if the cache was first.
+    /// Time from the step's observation (or else acknowledgement, or request) until the cache
+    /// showed it. 0 if the cache was first.
     pub cached_ms: Option<Spread>,
     /// Producers by the reason for the Metadata request that showed them the new count.
     pub(crate) by_reason: BTreeMap<String, u64>,
-    /// Time from the cache update to the first acknowledged record on a new partition, over the producers that had one.
+    /// Time from the cache update to the first acknowledged record on a new partition, over the
+    /// producers that had one.
     pub(crate) first_use_ms: Option<Spread>,
 }
 
@@ -352,7 +384,8 @@ pub(crate) struct UnplannedFinding {
     pub(crate) node: i32,
     /// `exited`, `paused` or `absent`, as reported by the container engine.
     pub(crate) state: String,
-    /// The end of the second in which this state was first observed, in milliseconds since the start of `steady`.
+    /// The end of the second in which this state was first observed, in milliseconds since the
+    /// start of `steady`.
     pub(crate) seen_ms: i64,
 }
 
@@ -375,7 +408,8 @@ pub(crate) struct GeneratorFinding {
     pub(crate) baseline_lateness: Option<Quantiles>,
     /// Lateness after the baseline alone.
     pub(crate) after_lateness: Option<Quantiles>,
-    /// The longest stall of the whole process after the warm-up, a sign of a frozen or starved machine.
+    /// The longest stall of the whole process after the warm-up, a sign of a frozen or starved
+    /// machine.
     #[serde(default)]
     pub(crate) standstill_max_us: u64,
     /// The largest jump of the wall clock from one second to the next.

@@ -16,7 +16,16 @@ pub(crate) struct FirstAcks {
 
 impl FirstAcks {
     pub(crate) fn fold(&mut self, timed: &TimedEvent) {
-        if let Event::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &timed.event {
+        if let Event::FirstAck {
+            group,
+            connected_us,
+            ready_us,
+            metadata_us,
+            producer_id_us,
+            ack_us,
+            ..
+        } = &timed.event
+        {
             let stages = self.times_us.entry(group.clone()).or_default();
             let mut add = |stage, us: Option<u64>| stages.entry(stage).or_default().extend(us);
             add(Stage::Connected, *connected_us);
@@ -27,9 +36,17 @@ impl FirstAcks {
         }
     }
 
-    /// The time to one stage over these groups' producers, in milliseconds. `None` if no producer reported it.
-    pub(crate) fn over<'n>(&self, groups: impl IntoIterator<Item = &'n str>, stage: Stage) -> Option<Spread> {
-        let values_us = groups.into_iter().filter_map(|group| self.times_us.get(group)?.get(&stage)).flatten();
+    /// The time to one stage over these groups' producers, in milliseconds. `None` if no producer
+    /// reported it.
+    pub(crate) fn over<'n>(
+        &self,
+        groups: impl IntoIterator<Item = &'n str>,
+        stage: Stage,
+    ) -> Option<Spread> {
+        let values_us = groups
+            .into_iter()
+            .filter_map(|group| self.times_us.get(group)?.get(&stage))
+            .flatten();
         Spread::of(values_us.map(|us| millis(i64::try_from(*us).unwrap_or(i64::MAX - 1000))))
     }
 

@@ -62,7 +62,9 @@ impl Generator {
         worker.refused = worker.refused.max(second.refused_connections);
         self.stall_max_us = self.stall_max_us.max(stall_us(second));
         if let Some(before) = worker.clock_adjustment_us.replace(second.wall_set_by_us) {
-            self.clock_step_max_us = self.clock_step_max_us.max(second.wall_set_by_us.abs_diff(before));
+            self.clock_step_max_us = self
+                .clock_step_max_us
+                .max(second.wall_set_by_us.abs_diff(before));
         }
         let sample = Some((second.second, second.cpu_us_total));
         match window {
@@ -76,19 +78,29 @@ impl Generator {
         if histograms.is_unreadable {
             self.unreadable += 1;
         }
-        let Some(lateness) = &histograms.lateness else { return };
-        worker.lateness_max_us = worker.lateness_max_us.max(Some(lateness.max_us()).filter(|_| window != Window::Warmup));
+        let Some(lateness) = &histograms.lateness else {
+            return;
+        };
+        worker.lateness_max_us = worker
+            .lateness_max_us
+            .max(Some(lateness.max_us()).filter(|_| window != Window::Warmup));
         let of_window = match window {
-            Window::Baseline => add(&mut self.baseline, lateness).and_then(|()| add(&mut worker.baseline, lateness)),
+            Window::Baseline => {
+                add(&mut self.baseline, lateness).and_then(|()| add(&mut worker.baseline, lateness))
+            }
             Window::After => add(&mut self.after, lateness),
             Window::Warmup => Ok(()),
         };
-        if of_window.and_then(|()| add(&mut self.all, lateness)).is_err() {
+        if of_window
+            .and_then(|()| add(&mut self.all, lateness))
+            .is_err()
+        {
             self.unreadable += 1;
         }
     }
 
-    /// Lateness in the baseline, after it, or over the whole load. `None` if nothing was sent, or for any other window.
+    /// Lateness in the baseline, after it, or over the whole load. `None` if nothing was sent, or
+    /// for any other window.
     pub(crate) fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
         match window {
             NamedWindow::Baseline => self.baseline.as_ref(),
@@ -99,23 +111,41 @@ impl Generator {
     }
 
     pub(super) fn usage_of(&self, worker: u32) -> Usage {
-        self.workers.get(&worker).map_or_else(Usage::default, |worker| Usage {
-            baseline_cpu_percent: worker.baseline_percent(),
-            rss_bytes_max: Some(worker.rss_bytes_max),
-            baseline_lateness_p99_us: worker.baseline.as_ref().and_then(|lateness| lateness.quantile_us(0.99)),
-            lateness_max_us: worker.lateness_max_us,
-        })
+        self.workers
+            .get(&worker)
+            .map_or_else(Usage::default, |worker| Usage {
+                baseline_cpu_percent: worker.baseline_percent(),
+                rss_bytes_max: Some(worker.rss_bytes_max),
+                baseline_lateness_p99_us: worker
+                    .baseline
+                    .as_ref()
+                    .and_then(|lateness| lateness.quantile_us(0.99)),
+                lateness_max_us: worker.lateness_max_us,
+            })
     }
 
     pub(crate) fn finding(&self) -> GeneratorFinding {
         let all = quantiles(self.all.as_ref());
-        let percents: Vec<f64> = self.workers.values().filter_map(WorkerHealth::baseline_percent).collect();
+        let percents: Vec<f64> = self
+            .workers
+            .values()
+            .filter_map(WorkerHealth::baseline_percent)
+            .collect();
         GeneratorFinding {
             lateness_p50_us: all.map(|q| q.p50_us),
             lateness_p99_us: all.map(|q| q.p99_us),
             lateness_max_us: all.map(|q| q.max_us),
-            cpu_seconds: self.workers.values().map(|worker| seconds(worker.cpu_us)).sum(),
-            rss_bytes_max: self.workers.values().map(|worker| worker.rss_bytes_max).max().unwrap_or(0),
+            cpu_seconds: self
+                .workers
+                .values()
+                .map(|worker| seconds(worker.cpu_us))
+                .sum(),
+            rss_bytes_max: self
+                .workers
+                .values()
+                .map(|worker| worker.rss_bytes_max)
+                .max()
+                .unwrap_or(0),
             threads_max: self.threads_max,
             baseline_lateness: quantiles(self.baseline.as_ref()),
             after_lateness: quantiles(self.after.as_ref()),
@@ -137,10 +167,13 @@ impl WorkerHealth {
     }
 }
 
-/// How long the process stalled after the end of a second, excluding the warm-up. A stall that begins there may reach into the baseline.
+/// How long the process stalled after the end of a second, excluding the warm-up. A stall that
+/// begins there may reach into the baseline.
 fn stall_us(second: &GeneratorSecond) -> u64 {
     let end_us = (second.second + 1) * SECOND_US;
-    second.reported_late_us.saturating_sub(u64::try_from(-end_us).unwrap_or(0))
+    second
+        .reported_late_us
+        .saturating_sub(u64::try_from(-end_us).unwrap_or(0))
 }
 
 fn seconds(us: u64) -> f64 {

@@ -1,4 +1,5 @@
-//! Partition growth: when each producer's cache shows a topic's new partitions, which request caused that, and when one is first used.
+//! Partition growth: when each producer's cache shows a topic's new partitions, which request
+//! caused that, and when one is first used.
 
 use std::collections::BTreeMap;
 
@@ -42,23 +43,57 @@ impl Growth {
     pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.event {
             Event::StepRequested { step, .. } => {
-                self.begun |= steps.get(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
+                self.begun |= steps
+                    .get(*step)
+                    .is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }
-            Event::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
-                let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
+            Event::PartitionCount {
+                group,
+                producer,
+                topic,
+                to,
+                reason,
+                ..
+            } if *to > 0 => {
+                let producers = self
+                    .views
+                    .entry((group.clone(), topic.to_string()))
+                    .or_default();
                 match producers.get_mut(producer) {
                     Some(view) => {
                         let reason = reason.clone().unwrap_or_else(|| "unknown".to_owned());
-                        view.increases.push(CountIncrease { time_us: timed.time_us, to: *to, reason });
+                        view.increases.push(CountIncrease {
+                            time_us: timed.time_us,
+                            to: *to,
+                            reason,
+                        });
                     }
                     None => {
-                        producers.insert(*producer, CachedTopic { since_us: timed.time_us, first_count: *to, ..CachedTopic::default() });
+                        producers.insert(
+                            *producer,
+                            CachedTopic {
+                                since_us: timed.time_us,
+                                first_count: *to,
+                                ..CachedTopic::default()
+                            },
+                        );
                     }
                 }
             }
-            Event::PartitionFirstUsed { group, producer, topic, partition, .. } if self.begun => {
-                let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
-                if let (Some(view), Ok(partition)) = (producers.get_mut(producer), u32::try_from(partition.0)) {
+            Event::PartitionFirstUsed {
+                group,
+                producer,
+                topic,
+                partition,
+                ..
+            } if self.begun => {
+                let producers = self
+                    .views
+                    .entry((group.clone(), topic.to_string()))
+                    .or_default();
+                if let (Some(view), Ok(partition)) =
+                    (producers.get_mut(producer), u32::try_from(partition.0))
+                {
                     view.uses.push((timed.time_us, partition));
                 }
             }
@@ -69,7 +104,10 @@ impl Growth {
     /// Findings for each step that added partitions, by step and group (in the given order).
     pub(crate) fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
         let mut findings = Vec::new();
-        for (step, change) in steps.steps().filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?))) {
+        for (step, change) in steps
+            .steps()
+            .filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?)))
+        {
             for group in groups {
                 if let Some(producers) = self.views.get(&(group.clone(), change.topic.clone())) {
                     findings.extend(finding(step, &change, group, producers));
@@ -89,8 +127,18 @@ struct TopicGrowth {
 
 impl TopicGrowth {
     fn of(subject: &Subject) -> Option<Self> {
-        let Subject::Topic { name, change: TopicChange::Grow { from, to } } = subject else { return None };
-        Some(Self { topic: name.to_string(), from: *from, to: *to })
+        let Subject::Topic {
+            name,
+            change: TopicChange::Grow { from, to },
+        } = subject
+        else {
+            return None;
+        };
+        Some(Self {
+            topic: name.to_string(),
+            from: *from,
+            to: *to,
+        })
     }
 }
 
@@ -100,22 +148,37 @@ fn finding(
     group: &str,
     producers: &BTreeMap<ProducerIndex, CachedTopic>,
 ) -> Option<GrowthFinding> {
-    let known: Vec<&CachedTopic> = producers.values().filter(|view| view.since_us < step.requested_us).collect();
+    let known: Vec<&CachedTopic> = producers
+        .values()
+        .filter(|view| view.since_us < step.requested_us)
+        .collect();
     if known.is_empty() {
         return None;
     }
-    let since_us = step.observed_us.or(step.acknowledged_us).unwrap_or(step.requested_us);
-    let learned: Vec<(&CachedTopic, &CountIncrease)> =
-        known.iter().filter_map(|view| Some((*view, view.increase(step, change)?))).collect();
+    let since_us = step
+        .observed_us
+        .or(step.acknowledged_us)
+        .unwrap_or(step.requested_us);
+    let learned: Vec<(&CachedTopic, &CountIncrease)> = known
+        .iter()
+        .filter_map(|view| Some((*view, view.increase(step, change)?)))
+        .collect();
     let mut by_reason = BTreeMap::new();
     for (_, increase) in &learned {
         *by_reason.entry(increase.reason.clone()).or_insert(0) += 1;
     }
     let first_use = |(view, increase): &(&CachedTopic, &CountIncrease)| {
-        let from = change.from.unwrap_or_else(|| view.count_before(step.requested_us));
+        let from = change
+            .from
+            .unwrap_or_else(|| view.count_before(step.requested_us));
         Some(view.first_use_us(from, increase.time_us)? - increase.time_us)
     };
-    let from = change.from.or_else(|| known.iter().map(|view| view.count_before(step.requested_us)).min());
+    let from = change.from.or_else(|| {
+        known
+            .iter()
+            .map(|view| view.count_before(step.requested_us))
+            .min()
+    });
     Some(GrowthFinding {
         step: step.step.0,
         topic: change.topic.clone(),
@@ -125,7 +188,11 @@ fn finding(
         producers: known.len() as u64,
         never: (known.len() - learned.len()) as u64,
         // A producer can see the change before the poll that confirms it.
-        cached_ms: Spread::of(learned.iter().map(|(_, increase)| millis(increase.time_us - since_us).max(0))),
+        cached_ms: Spread::of(
+            learned
+                .iter()
+                .map(|(_, increase)| millis(increase.time_us - since_us).max(0)),
+        ),
         by_reason,
         first_use_ms: Spread::of(learned.iter().filter_map(first_use).map(millis)),
     })
@@ -133,21 +200,37 @@ fn finding(
 
 impl CachedTopic {
     fn increase(&self, step: &StepRecord, change: &TopicGrowth) -> Option<&CountIncrease> {
-        self.increases.iter().find(|increase| increase.time_us >= step.requested_us && increase.to >= change.to)
+        self.increases
+            .iter()
+            .find(|increase| increase.time_us >= step.requested_us && increase.to >= change.to)
     }
 
     fn count_before(&self, time_us: i64) -> u32 {
-        self.increases.iter().take_while(|increase| increase.time_us < time_us).last().map_or(self.first_count, |increase| increase.to)
+        self.increases
+            .iter()
+            .take_while(|increase| increase.time_us < time_us)
+            .last()
+            .map_or(self.first_count, |increase| increase.to)
     }
 
     fn first_use_us(&self, from: u32, after_us: i64) -> Option<i64> {
-        self.uses.iter().filter(|(time_us, partition)| *partition >= from && *time_us >= after_us).map(|(time_us, _)| *time_us).min()
+        self.uses
+            .iter()
+            .filter(|(time_us, partition)| *partition >= from && *time_us >= after_us)
+            .map(|(time_us, _)| *time_us)
+            .min()
     }
 }
 
-/// The producers that learned of growth for a reason other than age. They must not be mistaken for the effect of a setting.
+/// The producers that learned of growth for a reason other than age. They must not be mistaken for
+/// the effect of a setting.
 pub(crate) fn non_periodic(finding: &GrowthFinding) -> u64 {
-    finding.by_reason.iter().filter(|(reason, _)| *reason != "age" && *reason != UNKNOWN_REASON).map(|(_, count)| count).sum()
+    finding
+        .by_reason
+        .iter()
+        .filter(|(reason, _)| *reason != "age" && *reason != UNKNOWN_REASON)
+        .map(|(_, count)| count)
+        .sum()
 }
 
 #[cfg(test)]

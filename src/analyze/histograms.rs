@@ -1,4 +1,5 @@
-//! The histograms of one event, decoded once for all folds because decoding dominates the cost of a per-second event, and their sums.
+//! The histograms of one event, decoded once for all folds because decoding dominates the cost of a
+//! per-second event, and their sums.
 
 use std::borrow::Cow;
 
@@ -40,16 +41,30 @@ impl Histograms {
     }
 
     fn of_generator(second: &GeneratorSecond) -> Self {
-        let Some(text) = &second.lateness else { return Self::default() };
-        match LatencyHistogram::decode(text, (second.lateness_max_us > 0).then_some(second.lateness_max_us)) {
-            Ok(lateness) => Self { lateness: Some(lateness), ..Self::default() },
-            Err(_) => Self { is_unreadable: true, ..Self::default() },
+        let Some(text) = &second.lateness else {
+            return Self::default();
+        };
+        match LatencyHistogram::decode(
+            text,
+            (second.lateness_max_us > 0).then_some(second.lateness_max_us),
+        ) {
+            Ok(lateness) => Self {
+                lateness: Some(lateness),
+                ..Self::default()
+            },
+            Err(_) => Self {
+                is_unreadable: true,
+                ..Self::default()
+            },
         }
     }
 }
 
 /// Merges an optional histogram into a sum that is created on first use.
-pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
+pub(crate) fn merge(
+    sum: &mut Option<LatencyHistogram>,
+    more: Option<LatencyHistogram>,
+) -> Result<(), HistogramError> {
     match (sum.as_mut(), more) {
         (_, None) => Ok(()),
         (None, Some(more)) => {
@@ -61,7 +76,10 @@ pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHist
 }
 
 /// Like `merge`, for a borrowed histogram.
-pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
+pub(crate) fn add(
+    sum: &mut Option<LatencyHistogram>,
+    more: &LatencyHistogram,
+) -> Result<(), HistogramError> {
     match sum {
         Some(sum) => sum.merge(more),
         None => {
@@ -72,7 +90,9 @@ pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -
 }
 
 /// Several histograms as one; `None` without any.
-pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a LatencyHistogram>) -> Option<Cow<'a, LatencyHistogram>> {
+pub(crate) fn merged<'a>(
+    histograms: impl IntoIterator<Item = &'a LatencyHistogram>,
+) -> Option<Cow<'a, LatencyHistogram>> {
     let mut sum: Option<Cow<'a, LatencyHistogram>> = None;
     for histogram in histograms {
         match &mut sum {

@@ -66,7 +66,8 @@ struct OpenStall {
     open: bool,
 }
 
-/// The latest step that can cause a stall. For a composite step such as `rolling`, that is one of its children.
+/// The latest step that can cause a stall. For a composite step such as `rolling`, that is one of
+/// its children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LiveStep {
     step: StepNumber,
@@ -81,8 +82,8 @@ pub(crate) struct Recovered {
     pub(crate) group: String,
     /// The latest step before the recovery, with its action and target. `None` if no step has run.
     pub(crate) step: Option<(StepNumber, String)>,
-    /// Time from that step's request to the acknowledgement that ended the last outage. `None` without a step, or if the outages ended
-    /// before it.
+    /// Time from that step's request to the acknowledgement that ended the last outage. `None`
+    /// without a step, or if the outages ended before it.
     pub(crate) since_request_us: Option<i64>,
     /// The number of outage intervals that have ended.
     pub(crate) stretches: u64,
@@ -95,7 +96,10 @@ impl Live {
     pub(crate) fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
         match &timed.event {
             Event::RunStarted(run) => {
-                let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
+                let (apps, producers): (Vec<_>, Vec<_>) = run
+                    .groups
+                    .iter()
+                    .partition(|group| group.engine == APP_ENGINE);
                 for app in &apps {
                     self.group(&app.name).role = LiveRole::App(None);
                 }
@@ -104,15 +108,36 @@ impl Live {
                 }
             }
             Event::App(event) => match &event.event {
-                AppEvent::Progress(progress) => self.group(&event.app).role = LiveRole::App(Some(*progress)),
+                AppEvent::Progress(progress) => {
+                    self.group(&event.app).role = LiveRole::App(Some(*progress))
+                }
                 AppEvent::Input { topic } => self.uses(&event.app, topic),
                 _ => {}
             },
-            Event::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
-            Event::StepRequested { step, action, target, effect: Effect::Fault(_) | Effect::AdminChange, .. } => {
-                self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: timed.time_us });
+            Event::PartitionFirstUsed { group, topic, .. }
+                if self.is_beside_apps(owner_of(group)) =>
+            {
+                self.uses(group, topic)
             }
-            Event::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {
+            Event::StepRequested {
+                step,
+                action,
+                target,
+                effect: Effect::Fault(_) | Effect::AdminChange,
+                ..
+            } => {
+                self.step = Some(LiveStep {
+                    step: *step,
+                    label: format!("{action} {target}"),
+                    requested_us: timed.time_us,
+                });
+            }
+            Event::Gap {
+                group,
+                first_due_us,
+                first_ok_us: Some(ok_us),
+                ..
+            } if ok_us - first_due_us > ABOVE_BASELINE_US => {
                 let stall = &mut self.group(owner_of(group)).stall;
                 stall.open = true;
                 stall.ended += 1;
@@ -137,13 +162,25 @@ impl Live {
 
     /// Whether this is a producer group in a run with applications.
     fn is_beside_apps(&self, name: &str) -> bool {
-        let mut apps = self.groups.iter().take_while(|group| group.is_app()).peekable();
+        let mut apps = self
+            .groups
+            .iter()
+            .take_while(|group| group.is_app())
+            .peekable();
         apps.peek().is_some() && apps.all(|app| app.name != name)
     }
 
     fn uses(&mut self, name: &str, topic: &TopicName) {
-        if self.group(name).topics.insert(topic.clone()) && self.groups.iter().any(|group| group.is_app() && group.topics.contains(topic)) {
-            let feeders = self.groups.iter_mut().filter(|group| !group.is_app() && group.topics.contains(topic));
+        if self.group(name).topics.insert(topic.clone())
+            && self
+                .groups
+                .iter()
+                .any(|group| group.is_app() && group.topics.contains(topic))
+        {
+            let feeders = self
+                .groups
+                .iter_mut()
+                .filter(|group| !group.is_app() && group.topics.contains(topic));
             for group in feeders {
                 group.role = LiveRole::Feeder;
             }
@@ -173,10 +210,17 @@ impl Live {
     }
 
     fn group(&mut self, name: &str) -> &mut LiveGroup {
-        let at = self.groups.iter().position(|group| group.name == name).unwrap_or_else(|| {
-            self.groups.push(LiveGroup { name: name.to_owned(), ..LiveGroup::default() });
-            self.groups.len() - 1
-        });
+        let at = self
+            .groups
+            .iter()
+            .position(|group| group.name == name)
+            .unwrap_or_else(|| {
+                self.groups.push(LiveGroup {
+                    name: name.to_owned(),
+                    ..LiveGroup::default()
+                });
+                self.groups.len() - 1
+            });
         &mut self.groups[at]
     }
 }
@@ -187,7 +231,11 @@ impl LiveGroup {
     }
 
     fn update(&mut self, worker: u32, second: &GroupSecond) {
-        let latest = GroupSecond { histograms: BTreeMap::new(), histogram_max_us: BTreeMap::new(), ..second.clone() };
+        let latest = GroupSecond {
+            histograms: BTreeMap::new(),
+            histogram_max_us: BTreeMap::new(),
+            ..second.clone()
+        };
         self.workers.insert(worker, latest);
         self.totals.add(&second.counts);
         self.second = self.second.max(second.second);
@@ -196,10 +244,23 @@ impl LiveGroup {
             self.last.add(&second.counts);
         }
         self.in_flight = self.workers.values().map(|second| second.in_flight).sum();
-        let requests = |second: &GroupSecond| second.metadata_requests.as_ref().map(|reasons| reasons.values().sum::<u64>());
+        let requests = |second: &GroupSecond| {
+            second
+                .metadata_requests
+                .as_ref()
+                .map(|reasons| reasons.values().sum::<u64>())
+        };
         self.metadata_requests = self.workers.values().map(requests).sum();
-        self.stalled_pairs = self.workers.values().map(|second| second.stalled_pairs).sum();
-        self.stalled_max_ms = self.workers.values().filter_map(|second| second.stalled_max_ms).max();
+        self.stalled_pairs = self
+            .workers
+            .values()
+            .map(|second| second.stalled_pairs)
+            .sum();
+        self.stalled_max_ms = self
+            .workers
+            .values()
+            .filter_map(|second| second.stalled_max_ms)
+            .max();
     }
 }
 
@@ -210,7 +271,11 @@ mod tests {
 
     fn recovered(stream: &Sample) -> (Live, Vec<Recovered>) {
         let mut live = Live::default();
-        let recovered = stream.events.iter().filter_map(|event| live.fold(event)).collect();
+        let recovered = stream
+            .events
+            .iter()
+            .filter_map(|event| live.fold(event))
+            .collect();
         (live, recovered)
     }
 
@@ -248,14 +313,23 @@ mod tests {
             .gap(Pair("steady", 0, 0), 19_200, Some(19_900))
             .second("steady", 20, |_| {});
         let (_, recovered) = recovered(&stream);
-        let reported: Vec<_> = recovered.iter().map(|one| (one.step.as_ref().map(|(step, _)| step.0), one.since_request_us)).collect();
+        let reported: Vec<_> = recovered
+            .iter()
+            .map(|one| {
+                (
+                    one.step.as_ref().map(|(step, _)| step.0),
+                    one.since_request_us,
+                )
+            })
+            .collect();
         assert_eq!(reported, [(Some(2), Some(9_000_000)), (Some(4), None)]);
     }
 
     #[test]
     fn a_stall_between_samples_is_reported_unless_it_is_short() {
         let stalled = |until_ms| {
-            let stream = Sample::new(&[("steady", 1)]).gap(Pair("steady", 0, 0), 10_100, Some(until_ms));
+            let stream =
+                Sample::new(&[("steady", 1)]).gap(Pair("steady", 0, 0), 10_100, Some(until_ms));
             recovered(&stream.second("steady", 10, |_| {})).1.len()
         };
         assert_eq!((stalled(10_500), stalled(10_900)), (0, 1));
@@ -270,6 +344,14 @@ mod tests {
         }
         let (live, _) = recovered(&stream);
         let group = &live.groups()[0];
-        assert_eq!((group.second, group.totals.ok, group.last.ok, group.in_flight), (2, 400, 200, 5));
+        assert_eq!(
+            (
+                group.second,
+                group.totals.ok,
+                group.last.ok,
+                group.in_flight
+            ),
+            (2, 400, 200, 5)
+        );
     }
 }

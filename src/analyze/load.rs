@@ -59,16 +59,22 @@ impl Loads {
     pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
         match &timed.event {
             Event::RunStarted(run) => {
-                self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
+                self.groups.extend(
+                    run.groups
+                        .iter()
+                        .map(|group| (group.name.clone(), GroupLoad::default())),
+                );
             }
             Event::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
-                    self.metadata_requests.add(second.second, requests.values().sum());
+                    self.metadata_requests
+                        .add(second.second, requests.values().sum());
                 }
                 let group = self.groups.entry(second.group.clone()).or_default();
                 let part = parts.of(second.second);
                 if parts.is_under_load(second.second) {
-                    self.under_load.add(part, parts.covered_us(second.second, timed.time_us));
+                    self.under_load
+                        .add(part, parts.covered_us(second.second, timed.time_us));
                     group.parts.entry(part).or_default().ok_under_load += second.counts.ok;
                 }
                 let is_unreadable = histograms.is_unreadable;
@@ -76,16 +82,30 @@ impl Loads {
                     self.unreadable += 1;
                 }
             }
-            Event::ProducerTotals { group, producer, totals, blocked_metadata_us, blocked_memory_us, cached_partitions, .. } => {
+            Event::ProducerTotals {
+                group,
+                producer,
+                totals,
+                blocked_metadata_us,
+                blocked_memory_us,
+                cached_partitions,
+                ..
+            } => {
                 let group = self.groups.entry(group.clone()).or_default();
                 group.producers.insert(*producer, *totals);
-                group.blocked_metadata_us.add(*blocked_metadata_us, |sum, us| *sum += us);
-                group.blocked_memory_us.add(*blocked_memory_us, |sum, us| *sum += us);
-                group.cached_partitions.add(cached_partitions.as_ref(), |bounds, counts| {
-                    for count in counts.values() {
-                        widen(bounds, *count);
-                    }
-                });
+                group
+                    .blocked_metadata_us
+                    .add(*blocked_metadata_us, |sum, us| *sum += us);
+                group
+                    .blocked_memory_us
+                    .add(*blocked_memory_us, |sum, us| *sum += us);
+                group
+                    .cached_partitions
+                    .add(cached_partitions.as_ref(), |bounds, counts| {
+                        for count in counts.values() {
+                            widen(bounds, *count);
+                        }
+                    });
             }
             _ => {}
         }
@@ -101,7 +121,12 @@ impl Loads {
 }
 
 impl GroupLoad {
-    fn add(&mut self, second: &GroupSecond, histograms: Histograms, part: RunPart) -> Result<(), HistogramError> {
+    fn add(
+        &mut self,
+        second: &GroupSecond,
+        histograms: Histograms,
+        part: RunPart,
+    ) -> Result<(), HistogramError> {
         self.seconds.add(&second.counts);
         self.out_of_range += second.out_of_range;
         if second.counts.due > 0 {
@@ -114,7 +139,8 @@ impl GroupLoad {
         merge(&mut part.service_ok, histograms.service_ok)
     }
 
-    /// The group's record counts: its producers' own totals if all `producers` reported them, else the sum of its seconds.
+    /// The group's record counts: its producers' own totals if all `producers` reported them, else
+    /// the sum of its seconds.
     pub(crate) fn totals(&self, producers: u32) -> Totals {
         if self.producers.len() < usize::try_from(producers).unwrap_or(usize::MAX).max(1) {
             return self.seconds;
@@ -126,7 +152,8 @@ impl GroupLoad {
         sum
     }
 
-    /// How long its producers' sends waited for metadata. Also `None` if no producer has reported its totals.
+    /// How long its producers' sends waited for metadata. Also `None` if no producer has reported
+    /// its totals.
     pub(crate) fn blocked_metadata_ms(&self) -> Option<u64> {
         self.lifetime_ms(&self.blocked_metadata_us)
     }
@@ -137,7 +164,10 @@ impl GroupLoad {
     }
 
     fn lifetime_ms(&self, sum_us: &Known<u64>) -> Option<u64> {
-        sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
+        sum_us
+            .get()
+            .filter(|_| !self.producers.is_empty())
+            .map(|us| us / 1000)
     }
 
     pub(crate) fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
@@ -146,7 +176,10 @@ impl GroupLoad {
 
     /// Its record counts in one part of the run.
     pub(crate) fn counts(&self, part: RunPart) -> Totals {
-        self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
+        self.parts
+            .get(&part)
+            .map(|load| load.counts)
+            .unwrap_or_default()
     }
 
     /// p99 of the response time in the baseline. An application has only a service time.
@@ -157,24 +190,42 @@ impl GroupLoad {
     /// A quantile of the acknowledged records' latency.
     pub(super) fn latency_us(&self, part: RunPart, quantile: f64) -> Option<i64> {
         let load = self.parts.get(&part)?;
-        load.response_ok.as_ref().or(load.service_ok.as_ref())?.quantile_us(quantile).and_then(|us| i64::try_from(us).ok())
+        load.response_ok
+            .as_ref()
+            .or(load.service_ok.as_ref())?
+            .quantile_us(quantile)
+            .and_then(|us| i64::try_from(us).ok())
     }
 
-    /// The latency that an outage must exceed. A stall in the baseline raises the p99 to its own length, and would hide itself. So a p99
-    /// above the limit counts only as far as the warm-up or the median was slow too.
+    /// The latency that an outage must exceed. A stall in the baseline raises the p99 to its own
+    /// length, and would hide itself. So a p99 above the limit counts only as far as the warm-up or
+    /// the median was slow too.
     pub(super) fn usual_latency_us(&self) -> Option<i64> {
         let of_warm_up_us = self.latency_us(RunPart::Warmup, 0.99).unwrap_or(0);
         let median_us = self.latency_us(RunPart::Baseline, 0.5)?;
-        Some(self.baseline_p99_us()?.min(USUAL_LATENCY_MAX_US.max(2 * of_warm_up_us.max(median_us))))
+        Some(
+            self.baseline_p99_us()?
+                .min(USUAL_LATENCY_MAX_US.max(2 * of_warm_up_us.max(median_us))),
+        )
     }
 
     pub(crate) fn latency(&self) -> LatencyFinding {
         let finding = |is_in: fn(RunPart) -> bool| {
-            let loads = || self.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
+            let loads = || {
+                self.parts()
+                    .filter(move |(part, _)| is_in(*part))
+                    .map(|(_, load)| load)
+            };
             WindowFinding {
-                response: quantiles(merged(loads().filter_map(|load| load.response_ok.as_ref())).as_deref()),
-                service: quantiles(merged(loads().filter_map(|load| load.service_ok.as_ref())).as_deref()),
-                response_bad: quantiles(merged(loads().filter_map(|load| load.response_bad.as_ref())).as_deref()),
+                response: quantiles(
+                    merged(loads().filter_map(|load| load.response_ok.as_ref())).as_deref(),
+                ),
+                service: quantiles(
+                    merged(loads().filter_map(|load| load.service_ok.as_ref())).as_deref(),
+                ),
+                response_bad: quantiles(
+                    merged(loads().filter_map(|load| load.response_bad.as_ref())).as_deref(),
+                ),
             }
         };
         LatencyFinding {

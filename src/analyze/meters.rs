@@ -1,17 +1,22 @@
-//! Cumulative metrics for external monitoring of a run: Metadata requests by reason, response times, steps and lost events.
+//! Cumulative metrics for external monitoring of a run: Metadata requests by reason, response
+//! times, steps and lost events.
 //!
-//! The metrics for the screen are in [`live`](super::live). These lag by a second and never decide a verdict. Their cardinality is bounded
-//! whatever the plan or a client reports, and anything omitted is counted.
+//! The metrics for the screen are in [`live`](super::live). These lag by a second and never decide
+//! a verdict. Their cardinality is bounded whatever the plan or a client reports, and anything
+//! omitted is counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::StepNumber;
-use crate::record::event::{Event, GeneratorSecond, GroupSecond, Phase, RequesterSecond, TimedEvent};
+use crate::record::event::{
+    Event, GeneratorSecond, GroupSecond, Phase, RequesterSecond, TimedEvent,
+};
 use crate::record::histogram::LatencyHistogram;
 
 /// The most groups of each kind that are reported.
 pub(crate) const GROUPS_MAX: usize = 200;
-/// The most distinct labels (reasons or actions) of one kind. Further ones are summed under [`OTHER`].
+/// The most distinct labels (reasons or actions) of one kind. Further ones are summed under
+/// [`OTHER`].
 pub(crate) const WORDS_MAX: usize = 32;
 /// The label for everything beyond that limit.
 pub(crate) const OTHER: &str = "other";
@@ -38,7 +43,8 @@ pub(crate) const BOUNDS_US: [u64; 16] = [
 /// The cumulative metrics of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meters {
-    /// The run's labels: `run_id`, `plan`, and the versions of `chaos` and `kafka`. Empty before its first event.
+    /// The run's labels: `run_id`, `plan`, and the versions of `chaos` and `kafka`. Empty before
+    /// its first event.
     pub(crate) run: BTreeMap<&'static str, String>,
     /// The current phase. `None` before the load begins.
     pub(crate) phase: Option<Phase>,
@@ -63,7 +69,8 @@ pub(crate) struct Meters {
 pub(crate) struct GroupMeters {
     /// The group's name.
     pub(crate) name: String,
-    /// Metadata requests by reason; `None`: its client does not count them, or there is no client yet.
+    /// Metadata requests by reason; `None`: its client does not count them, or there is no client
+    /// yet.
     pub(crate) metadata_requests: Option<BTreeMap<String, u64>>,
     /// Response times of acknowledged records.
     pub(crate) response_ok: Classes,
@@ -95,7 +102,8 @@ pub(crate) struct StepMeters {
     pub(crate) requested: BTreeMap<String, u64>,
     /// Finished steps by outcome.
     pub(crate) finished: BTreeMap<&'static str, u64>,
-    /// The latest step, if any, with the time of its request in microseconds since the start of `steady`.
+    /// The latest step, if any, with the time of its request in microseconds since the start of
+    /// `steady`.
     pub(crate) latest: Option<(StepNumber, i64)>,
     /// The steps in progress.
     pub(crate) open: BTreeSet<StepNumber>,
@@ -113,7 +121,8 @@ pub(crate) struct GeneratorMeters {
 /// A latency histogram with fixed buckets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Classes {
-    /// The non-cumulative count in each bucket of [`BOUNDS_US`]. The last entry counts values above all bounds.
+    /// The non-cumulative count in each bucket of [`BOUNDS_US`]. The last entry counts values above
+    /// all bounds.
     counts: [u64; BOUNDS_US.len() + 1],
     /// The sum of all values in microseconds, to three significant digits.
     pub(crate) sum_us: u64,
@@ -123,10 +132,13 @@ impl Classes {
     /// Each bound with the number of values at or below it.
     pub(crate) fn up_to(&self) -> impl Iterator<Item = (u64, u64)> {
         let mut sum = 0;
-        BOUNDS_US.iter().zip(&self.counts).map(move |(bound_us, count)| {
-            sum += count;
-            (*bound_us, sum)
-        })
+        BOUNDS_US
+            .iter()
+            .zip(&self.counts)
+            .map(move |(bound_us, count)| {
+                sum += count;
+                (*bound_us, sum)
+            })
     }
 
     /// The number of values.
@@ -161,7 +173,8 @@ impl Meters {
                 for group in &run.requesters {
                     self.requester(&group.name);
                 }
-                let all = run.groups.len().max(GROUPS_MAX) + run.requesters.len().max(GROUPS_MAX) - 2 * GROUPS_MAX;
+                let all = run.groups.len().max(GROUPS_MAX) + run.requesters.len().max(GROUPS_MAX)
+                    - 2 * GROUPS_MAX;
                 self.groups_left_out = all as u64;
             }
             Event::PhaseStarted { phase } => self.phase = Some(*phase),
@@ -183,7 +196,9 @@ impl Meters {
     }
 
     fn second(&mut self, second: &GroupSecond) {
-        let Some(group) = self.group(&second.group) else { return };
+        let Some(group) = self.group(&second.group) else {
+            return;
+        };
         if let Some(reasons) = &second.metadata_requests {
             let known = group.metadata_requests.get_or_insert_default();
             for (reason, count) in reasons {
@@ -191,7 +206,10 @@ impl Meters {
             }
         }
         let mut unreadable = 0;
-        for (classes, name) in [(&mut group.response_ok, "response_ok"), (&mut group.response_bad, "response_bad")] {
+        for (classes, name) in [
+            (&mut group.response_ok, "response_ok"),
+            (&mut group.response_bad, "response_bad"),
+        ] {
             match second.histogram(name) {
                 Ok(histogram) => {
                     if let Some(histogram) = &histogram {
@@ -205,20 +223,30 @@ impl Meters {
     }
 
     fn requester_second(&mut self, worker: u32, second: &RequesterSecond) {
-        let Some(group) = self.requester(&second.group) else { return };
+        let Some(group) = self.requester(&second.group) else {
+            return;
+        };
         group.due += second.due;
         group.sent += second.sent;
         group.ok += second.ok;
         group.failed += second.failed;
         // A worker reports only its own requests in flight.
-        group.in_flight = if worker == 0 { second.in_flight } else { group.sent.saturating_sub(group.ok + group.failed) };
+        group.in_flight = if worker == 0 {
+            second.in_flight
+        } else {
+            group.sent.saturating_sub(group.ok + group.failed)
+        };
     }
 
     fn generator_second(&mut self, worker: u32, second: &GeneratorSecond) {
         if worker == 0 {
             self.generator.process = Some((second.cpu_us_total, second.rss_bytes, second.threads));
         }
-        match second.lateness.as_ref().map(|text| LatencyHistogram::decode(text, None)) {
+        match second
+            .lateness
+            .as_ref()
+            .map(|text| LatencyHistogram::decode(text, None))
+        {
             Some(Ok(lateness)) => self.generator.lateness.add(&lateness),
             Some(Err(_)) => self.unreadable += 1,
             None => {}
@@ -227,18 +255,28 @@ impl Meters {
 
     /// The group with that name. `None` if it is beyond the limit.
     fn group(&mut self, name: &str) -> Option<&mut GroupMeters> {
-        let new = || GroupMeters { name: name.to_owned(), ..GroupMeters::default() };
+        let new = || GroupMeters {
+            name: name.to_owned(),
+            ..GroupMeters::default()
+        };
         entry(&mut self.groups, |group| group.name == name, new)
     }
 
     fn requester(&mut self, name: &str) -> Option<&mut RequesterMeters> {
-        let new = || RequesterMeters { name: name.to_owned(), ..RequesterMeters::default() };
+        let new = || RequesterMeters {
+            name: name.to_owned(),
+            ..RequesterMeters::default()
+        };
         entry(&mut self.requesters, |group| group.name == name, new)
     }
 }
 
 /// The matching group, which is created if it is new and the limit allows it.
-fn entry<T>(groups: &mut Vec<T>, is_match: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> Option<&mut T> {
+fn entry<T>(
+    groups: &mut Vec<T>,
+    is_match: impl Fn(&T) -> bool,
+    new: impl FnOnce() -> T,
+) -> Option<&mut T> {
     let at = groups.iter().position(is_match).unwrap_or(groups.len());
     if at == groups.len() {
         if at == GROUPS_MAX {
@@ -252,7 +290,9 @@ fn entry<T>(groups: &mut Vec<T>, is_match: impl Fn(&T) -> bool, new: impl FnOnce
 /// The counter of a label, or that of `OTHER` beyond the limit.
 fn label<'w>(counts: &'w mut BTreeMap<String, u64>, label: &str) -> &'w mut u64 {
     let has_capacity = counts.contains_key(label) || counts.len() < WORDS_MAX;
-    counts.entry(if has_capacity { label } else { OTHER }.to_owned()).or_default()
+    counts
+        .entry(if has_capacity { label } else { OTHER }.to_owned())
+        .or_default()
 }
 
 #[cfg(test)]
@@ -270,15 +310,31 @@ mod tests {
 
     #[test]
     fn requests_add_up_by_reason_and_stay_unknown_if_not_counted() {
-        let reasons = |counts: &[(&str, u64)]| Some(counts.iter().map(|(reason, count)| ((*reason).to_owned(), *count)).collect());
+        let reasons = |counts: &[(&str, u64)]| {
+            Some(
+                counts
+                    .iter()
+                    .map(|(reason, count)| ((*reason).to_owned(), *count))
+                    .collect(),
+            )
+        };
         let meters = folded(
             &Sample::new(&[("steady", 1), ("foreign", 1)])
-                .second("steady", 0, |second| second.metadata_requests = reasons(&[("start", 1)]))
-                .second("steady", 1, |second| second.metadata_requests = reasons(&[("age", 2)]))
-                .second("steady", 2, |second| second.metadata_requests = reasons(&[("age", 3)]))
+                .second("steady", 0, |second| {
+                    second.metadata_requests = reasons(&[("start", 1)])
+                })
+                .second("steady", 1, |second| {
+                    second.metadata_requests = reasons(&[("age", 2)])
+                })
+                .second("steady", 2, |second| {
+                    second.metadata_requests = reasons(&[("age", 3)])
+                })
                 .second("foreign", 0, |second| second.metadata_requests = None),
         );
-        assert_eq!(meters.groups[0].metadata_requests, reasons(&[("age", 5), ("start", 1)]));
+        assert_eq!(
+            meters.groups[0].metadata_requests,
+            reasons(&[("age", 5), ("start", 1)])
+        );
         assert_eq!(meters.groups[1].metadata_requests, None);
     }
 
@@ -293,35 +349,69 @@ mod tests {
         classes.add(&histogram);
         let up_to: Vec<(u64, u64)> = classes.up_to().collect();
         assert_eq!(up_to[..3], [(1_000, 4), (2_500, 6), (5_000, 8)]);
-        assert_eq!((up_to[15].1, classes.count()), (8, 10), "what lies above all bounds is in no class but the last");
+        assert_eq!(
+            (up_to[15].1, classes.count()),
+            (8, 10),
+            "what lies above all bounds is in no class but the last"
+        );
         let exact = 2 * (500 + 1_000 + 1_001 + 5_000 + 200_000_000_u64);
-        assert!(classes.sum_us.abs_diff(exact) <= exact / 1000, "{}", classes.sum_us);
+        assert!(
+            classes.sum_us.abs_diff(exact) <= exact / 1000,
+            "{}",
+            classes.sum_us
+        );
     }
 
     #[test]
     fn steps_are_counted_and_the_latest_is_known() {
-        let meters = folded(&Sample::new(&[("steady", 1)]).step(1, "kill", "2", 10_000).child(2, None, None, "start", "2", 14_000));
-        assert_eq!(meters.steps.requested, BTreeMap::from([("kill".to_owned(), 1), ("start".to_owned(), 1)]));
+        let meters = folded(
+            &Sample::new(&[("steady", 1)])
+                .step(1, "kill", "2", 10_000)
+                .child(2, None, None, "start", "2", 14_000),
+        );
+        assert_eq!(
+            meters.steps.requested,
+            BTreeMap::from([("kill".to_owned(), 1), ("start".to_owned(), 1)])
+        );
         assert_eq!(meters.steps.finished, BTreeMap::from([("done", 1)]));
-        assert_eq!((meters.steps.latest, meters.steps.open.len()), (Some((StepNumber(2), 14_000_000)), 1));
+        assert_eq!(
+            (meters.steps.latest, meters.steps.open.len()),
+            (Some((StepNumber(2), 14_000_000)), 1)
+        );
     }
 
     #[test]
     fn groups_and_labels_are_bounded_and_the_excess_is_counted() {
-        let names: Vec<String> = (0..GROUPS_MAX + 3).map(|group| format!("g{group}")).collect();
+        let names: Vec<String> = (0..GROUPS_MAX + 3)
+            .map(|group| format!("g{group}"))
+            .collect();
         let groups: Vec<(&str, u32)> = names.iter().map(|name| (name.as_str(), 1)).collect();
         let last = names.last().unwrap();
         let meters = folded(&Sample::new(&groups).second(last, 0, |_| {}));
-        assert_eq!((meters.groups.len(), meters.groups_left_out), (GROUPS_MAX, 3));
-        let reasons = (0..WORDS_MAX as u64 + 5).map(|reason| (format!("r{reason:02}"), 1)).collect();
-        let meters = folded(&Sample::new(&[("steady", 1)]).second("steady", 0, |second| second.metadata_requests = Some(reasons)));
+        assert_eq!(
+            (meters.groups.len(), meters.groups_left_out),
+            (GROUPS_MAX, 3)
+        );
+        let reasons = (0..WORDS_MAX as u64 + 5)
+            .map(|reason| (format!("r{reason:02}"), 1))
+            .collect();
+        let meters = folded(
+            &Sample::new(&[("steady", 1)]).second("steady", 0, |second| {
+                second.metadata_requests = Some(reasons)
+            }),
+        );
         let counts = meters.groups[0].metadata_requests.as_ref().unwrap();
         assert_eq!((counts.len(), counts[OTHER]), (WORDS_MAX + 1, 5));
     }
 
     #[test]
     fn a_histogram_that_cannot_be_read_is_counted() {
-        let damage = |second: &mut GroupSecond| second.histograms = BTreeMap::from([("response_ok".to_owned(), "*".to_owned())]);
-        assert_eq!(folded(&Sample::new(&[("steady", 1)]).second("steady", 0, damage)).unreadable, 1);
+        let damage = |second: &mut GroupSecond| {
+            second.histograms = BTreeMap::from([("response_ok".to_owned(), "*".to_owned())])
+        };
+        assert_eq!(
+            folded(&Sample::new(&[("steady", 1)]).second("steady", 0, damage)).unreadable,
+            1
+        );
     }
 }

@@ -1,7 +1,9 @@
-//! Analyses a run's events with incremental folds. A live run and `chaos report`, which replays the file, get the same result.
+//! Analyses a run's events with incremental folds. A live run and `chaos report`, which replays the
+//! file, get the same result.
 //!
-//! Pure: no clock, no files. Each fold accepts events in any order in which a run can write them, and keeps only what its metrics need
-//! (outage intervals and pairs, not records). Read by `report` (findings) and `ui` ([`live`]).
+//! Pure: no clock, no files. Each fold accepts events in any order in which a run can write them,
+//! and keeps only what its metrics need (outage intervals and pairs, not records). Read by `report`
+//! (findings) and `ui` ([`live`]).
 //!
 //! ```text
 //! TimedEvent -> steps     \
@@ -185,16 +187,29 @@ impl Analysis {
             Event::RunStarted(run) => {
                 self.run = Some(run.clone());
                 self.settings = settings::Settings::of(run);
-                self.load_test = self.settings.plan.as_deref().map(load_test::LoadTestFold::of).unwrap_or_default();
+                self.load_test = self
+                    .settings
+                    .plan
+                    .as_deref()
+                    .map(load_test::LoadTestFold::of)
+                    .unwrap_or_default();
                 self.layers.uses_zookeeper = self.settings.uses_zookeeper();
-                self.layers.infers_log = self.settings.existing().is_some_and(|cluster| !cluster.reads_log);
+                self.layers.infers_log = self
+                    .settings
+                    .existing()
+                    .is_some_and(|cluster| !cluster.reads_log);
             }
             Event::GroupStarted { group, warnings } => {
-                self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
+                self.group_warnings
+                    .entry(group.clone())
+                    .or_default()
+                    .extend(warnings.iter().cloned());
             }
             Event::Run(run) => match &run.event {
                 RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
-                RunEvent::CpuPressure { step, percent } => self.program_warnings.extend(warnings::of_cpu_pressure(*step, *percent)),
+                RunEvent::CpuPressure { step, percent } => self
+                    .program_warnings
+                    .extend(warnings::of_cpu_pressure(*step, *percent)),
                 RunEvent::Unkillable { nodes } => self.unkillable.clone_from(nodes),
                 RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
                 RunEvent::ProgramWarning { text } => self.program_warnings.push(text.to_string()),
@@ -213,7 +228,8 @@ impl Analysis {
         self.run.as_deref()
     }
 
-    /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have changed.
+    /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have
+    /// changed.
     pub(crate) fn stretches(&self) -> usize {
         self.intervals.intervals.len()
     }
@@ -229,12 +245,18 @@ impl Analysis {
     }
 
     pub(crate) fn findings(&self) -> &Findings {
-        self.results.get_or_init(|| Box::new(self.compute_findings()))
+        self.results
+            .get_or_init(|| Box::new(self.compute_findings()))
     }
 
-    /// The findings that metrics are computed from, except the layers. It explains no outage, which is the slow part of a large run.
+    /// The findings that metrics are computed from, except the layers. It explains no outage, which
+    /// is the slow part of a large run.
     fn measurements(&self) -> Findings {
-        let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
+        let groups: Vec<GroupFinding> = self
+            .groups()
+            .iter()
+            .map(|group| self.group(group))
+            .collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
         for group in &groups {
@@ -249,7 +271,9 @@ impl Analysis {
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
-            stretches_not_kept: self.intervals.dropped + self.groups.dropped() + self.apps.dropped(),
+            stretches_not_kept: self.intervals.dropped
+                + self.groups.dropped()
+                + self.apps.dropped(),
             unplanned: self.unplanned.findings(),
             events_lost: self.events_lost,
             proxy_refused: self.proxy_refused,
@@ -263,7 +287,11 @@ impl Analysis {
         let explainer = OutageExplainer::new(self, &self.attribution().outages);
         let outages = outage::report(self);
         let mut findings = Findings {
-            steps: self.steps.steps().map(|step| self.step(step, &outages)).collect(),
+            steps: self
+                .steps
+                .steps()
+                .map(|step| self.step(step, &outages))
+                .collect(),
             outside_steps: outages.outside.clone(),
             warm_up_stalls: outages.warm_up.clone(),
             layers: layers::step_findings(self, &explainer),
@@ -285,13 +313,23 @@ impl Analysis {
             deleted_topics: self.deleted_topics(),
             ..self.measurements()
         };
-        findings.unaudited = findings.groups.iter().map(|group| &group.name).filter(|name| !self.is_audit_planned(name)).cloned().collect();
-        findings.warnings.extend(warnings::of_clocks(&findings.workers));
+        findings.unaudited = findings
+            .groups
+            .iter()
+            .map(|group| &group.name)
+            .filter(|name| !self.is_audit_planned(name))
+            .cloned()
+            .collect();
+        findings
+            .warnings
+            .extend(warnings::of_clocks(&findings.workers));
         findings.traffic = MetricSource::of(self, &findings).traffic();
-        (findings.incidents, findings.other_changes) = incident::incidents(self, &explainer, &findings.layers);
+        (findings.incidents, findings.other_changes) =
+            incident::incidents(self, &explainer, &findings.layers);
         findings.apps = self.apps(&explainer, &findings, &findings.incidents);
         findings.flows = self.effects.flows(&findings.incidents, &findings.apps);
-        findings.damage = incident::damage::find_all(self, &findings.incidents, &findings.apps, &findings.flows);
+        findings.damage =
+            incident::damage::find_all(self, &findings.incidents, &findings.apps, &findings.flows);
         findings.expectations = self.check_expectations(&findings);
         self.judge(&mut findings, &outages);
         findings.summary = summary::sentences(&findings);
@@ -300,10 +338,17 @@ impl Analysis {
 
     fn check_expectations(&self, findings: &Findings) -> Vec<ExpectationFinding> {
         let measured = MetricSource::of(self, findings);
-        let mut expectations = Vec::from_iter(self.expected.iter().map(|expected| expected.check(&measured)));
+        let mut expectations = Vec::from_iter(
+            self.expected
+                .iter()
+                .map(|expected| expected.check(&measured)),
+        );
         if let Some(worker) = self.workers.incomplete() {
             for expectation in &mut expectations {
-                expect::invalidate(expectation, format!("the results of {} are incomplete", worker.title()));
+                expect::invalidate(
+                    expectation,
+                    format!("the results of {} are incomplete", worker.title()),
+                );
             }
         }
         expectations
@@ -335,7 +380,11 @@ impl Analysis {
         let reasons = &decision.of_run.reasons;
         findings.problems = problems::complete(found, reasons, self, findings);
         for (position, problem) in findings.problems.iter().enumerate() {
-            for case in problem.reasons.iter().flat_map(|reason| &reasons[*reason].cases) {
+            for case in problem
+                .reasons
+                .iter()
+                .flat_map(|reason| &reasons[*reason].cases)
+            {
                 let problems = &mut findings.checks[*case].problems;
                 if !problems.contains(&position) {
                     problems.push(position);
@@ -358,34 +407,64 @@ impl Analysis {
         self.attribution.get_or_init(|| Attribution::new(self))
     }
 
-    /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.
+    /// The end of the load, or the time of the last event. Later work, such as an audit that waits
+    /// for partitions, lengthens no outage.
     fn end_us(&self) -> i64 {
-        self.load_ended_us.or(self.ending.time_us()).unwrap_or(self.last_us)
+        self.load_ended_us
+            .or(self.ending.time_us())
+            .unwrap_or(self.last_us)
     }
 
     fn basis(&self, group: &str) -> GroupBasis {
         let load = self.loads.get(group);
-        let p99_us = load.and_then(load::GroupLoad::usual_latency_us).unwrap_or(0);
+        let p99_us = load
+            .and_then(load::GroupLoad::usual_latency_us)
+            .unwrap_or(0);
         let planned_us = self.settings.outage_threshold_us();
         let threshold_us = planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US);
         let bottleneck_us = layers::bottleneck_us(p99_us, planned_us);
-        let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
-        GroupBasis { bottleneck_us, threshold_us, due_until_us }
+        let due_until_us = load.map_or(
+            if app_of_reader(group).is_some() {
+                self.end_us()
+            } else {
+                i64::MIN
+            },
+            |load| load.due_until_us,
+        );
+        GroupBasis {
+            bottleneck_us,
+            threshold_us,
+            due_until_us,
+        }
     }
 
     /// Without steps and a recovery phase, only the drain follows the baseline.
     pub(crate) fn has_time_after_baseline(&self) -> bool {
-        !self.steps.is_empty() || self.settings.plan.as_ref().is_some_and(|plan| !plan.phases.recovery.is_zero())
+        !self.steps.is_empty()
+            || self
+                .settings
+                .plan
+                .as_ref()
+                .is_some_and(|plan| !plan.phases.recovery.is_zero())
     }
 
     /// `false` if the plan turns the audit off, or gives this client's records no ID.
     fn is_audit_planned(&self, client: &str) -> bool {
-        self.settings.plan.as_ref().is_some_and(|plan| plan.audit.is_on) && !self.audit.is_unidentified(client)
+        self.settings
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.audit.is_on)
+            && !self.audit.is_unidentified(client)
     }
 
     fn deleted_topics(&self) -> BTreeMap<TopicName, u32> {
         let mut deleted = BTreeMap::new();
-        for topic in self.steps.steps().filter(|step| step.acknowledged_us.is_some()).filter_map(|step| step.subject.deleted_topic()) {
+        for topic in self
+            .steps
+            .steps()
+            .filter(|step| step.acknowledged_us.is_some())
+            .filter_map(|step| step.subject.deleted_topic())
+        {
             *deleted.entry(topic.clone()).or_insert(0) += 1;
         }
         deleted
@@ -397,11 +476,19 @@ impl Analysis {
 
     /// The groups that the run declared, and any others that its events mention.
     fn groups(&self) -> Vec<GroupInfo> {
-        let mut groups = self.run.as_ref().map_or_else(Vec::new, |run| run.groups.clone());
+        let mut groups = self
+            .run
+            .as_ref()
+            .map_or_else(Vec::new, |run| run.groups.clone());
         for (name, load) in self.loads.iter() {
             if !groups.iter().any(|group| group.name == name) {
                 let producers = u32::try_from(load.producers.len()).unwrap_or(u32::MAX);
-                groups.push(GroupInfo { name: name.to_owned(), engine: String::new(), producers, share: None });
+                groups.push(GroupInfo {
+                    name: name.to_owned(),
+                    engine: String::new(),
+                    producers,
+                    share: None,
+                });
             }
         }
         groups
@@ -426,7 +513,13 @@ impl Analysis {
             blocked_memory_ms: load.blocked_memory_ms(),
             process: self.processes.finding(&info.name),
             cached_partitions: load.cached_partitions.get().copied().flatten(),
-            warnings: self.group_warnings.get(&info.name).into_iter().flatten().cloned().collect(),
+            warnings: self
+                .group_warnings
+                .get(&info.name)
+                .into_iter()
+                .flatten()
+                .cloned()
+                .collect(),
         }
     }
 
@@ -444,7 +537,10 @@ impl Analysis {
             observed_ms: step.observed_us.map(millis),
             outcome: step.outcome.map(|outcome| outcome.name().to_owned()),
             detail: step.detail.clone(),
-            has_parts: self.steps.steps().any(|other| other.parent == Some(step.step)),
+            has_parts: self
+                .steps
+                .steps()
+                .any(|other| other.parent == Some(step.step)),
             outages: outages.by_step.get(&step.step).cloned().unwrap_or_default(),
         }
     }

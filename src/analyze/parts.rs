@@ -1,7 +1,9 @@
-//! Assigns each second to a part of the run, the smallest interval for which metrics are aggregated.
+//! Assigns each second to a part of the run, the smallest interval for which metrics are
+//! aggregated.
 //!
-//! A step's part starts with the second in which the step was requested and ends where the next part starts, so it includes less than a
-//! second from before the request. Steps with child steps and `wait` steps have no part.
+//! A step's part starts with the second in which the step was requested and ends where the next
+//! part starts, so it includes less than a second from before the request. Steps with child steps
+//! and `wait` steps have no part.
 
 use std::ops::Range;
 
@@ -66,12 +68,17 @@ impl RunParts {
                 self.load_began_us = Some(-run.phases_us[0]);
                 self.steady_us = run.phases_us[1];
             }
-            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => {
+            Event::PhaseStarted {
+                phase: Phase::Drain | Phase::End,
+            } => {
                 self.load_ended_us.get_or_insert(timed.time_us);
             }
             Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
-                if steps.get(*step).is_none_or(|step| step.effect != Effect::Wait) {
+                if steps
+                    .get(*step)
+                    .is_none_or(|step| step.effect != Effect::Wait)
+                {
                     self.steps.push((timed.time_us, *step));
                 }
             }
@@ -81,7 +88,11 @@ impl RunParts {
 
     pub(crate) fn of(&self, second: i64) -> RunPart {
         let end_us = (second + 1).saturating_mul(SECOND_US);
-        match self.steps.iter().rposition(|(requested_us, _)| *requested_us < end_us) {
+        match self
+            .steps
+            .iter()
+            .rposition(|(requested_us, _)| *requested_us < end_us)
+        {
             Some(at) if at < STEPS_MAX => RunPart::Step(self.steps[at].1),
             Some(_) => RunPart::MoreSteps,
             None => match Window::of(second, self.steady_us) {
@@ -92,16 +103,22 @@ impl RunParts {
         }
     }
 
-    /// What a report of `second` at `reported_us` covers. The first and the last second of a run can be partial.
+    /// What a report of `second` at `reported_us` covers. The first and the last second of a run
+    /// can be partial.
     pub(crate) fn covered_us(&self, second: i64, reported_us: i64) -> Range<i64> {
         let end_us = (second + 1) * SECOND_US;
-        let from_us = self.load_began_us.unwrap_or(i64::MIN).clamp(end_us - SECOND_US, end_us);
+        let from_us = self
+            .load_began_us
+            .unwrap_or(i64::MIN)
+            .clamp(end_us - SECOND_US, end_us);
         from_us..reported_us.clamp(from_us, end_us)
     }
 
-    /// Whether the load lasted to the end of this second. The count of the second in which it ends includes records of the drain.
+    /// Whether the load lasted to the end of this second. The count of the second in which it ends
+    /// includes records of the drain.
     pub(crate) fn is_under_load(&self, second: i64) -> bool {
-        self.load_ended_us.is_none_or(|ended_us| (second + 1) * SECOND_US <= ended_us)
+        self.load_ended_us
+            .is_none_or(|ended_us| (second + 1) * SECOND_US <= ended_us)
     }
 
     pub(crate) fn steady_us(&self) -> i64 {
@@ -139,7 +156,12 @@ mod tests {
             .child(4, Some(1), Some(1), "wait", "isr-full", 18_000)
             .child(5, None, None, "stop", "3", 30_000);
         let parts = parts(&stream);
-        let of = |second| (parts.of(second).name(), parts.of(second).step().map_or(0, |step| step.0));
+        let of = |second| {
+            (
+                parts.of(second).name(),
+                parts.of(second).step().map_or(0, |step| step.0),
+            )
+        };
         let table = [
             (-1, ("warm-up", 0)),
             (0, ("baseline", 0)),
@@ -166,7 +188,14 @@ mod tests {
             stream.child(step, None, None, "kill", "1", at_ms)
         });
         let parts = parts(&stream);
-        assert_eq!([parts.of(59), parts.of(60), parts.of(69)], [RunPart::Step(StepNumber(49)), RunPart::MoreSteps, RunPart::MoreSteps]);
+        assert_eq!(
+            [parts.of(59), parts.of(60), parts.of(69)],
+            [
+                RunPart::Step(StepNumber(49)),
+                RunPart::MoreSteps,
+                RunPart::MoreSteps
+            ]
+        );
         assert_eq!(parts.merged_steps(), 10);
     }
 }

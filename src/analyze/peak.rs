@@ -1,4 +1,5 @@
-//! The highest per-second total, where groups and workers report their shares of a second in any order.
+//! The highest per-second total, where groups and workers report their shares of a second in any
+//! order.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! What replication costs the producers: replicas that are being copied, and replicas in the ISR that are behind.
+//! What replication costs the producers: replicas that are being copied, and replicas in the ISR
+//! that are behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -38,7 +39,9 @@ impl Copying {
     /// The bytes per second of the broker that received most, including its other traffic.
     pub(super) fn rate(&self) -> Option<u64> {
         let rate = |[(from_us, from), (to_us, to)]: &[(i64, u64); 2]| {
-            to.checked_sub(*from)?.saturating_mul(1_000).checked_div(to_us.abs_diff(*from_us) / 1_000)
+            to.checked_sub(*from)?
+                .saturating_mul(1_000)
+                .checked_div(to_us.abs_diff(*from_us) / 1_000)
         };
         self.received.values().filter_map(rate).max()
     }
@@ -48,7 +51,8 @@ impl Copying {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SlowReplica {
     pub(super) broker: BrokerId,
-    /// The seconds in which it was a follower that was behind, and a leader all of whose followers were.
+    /// The seconds in which it was a follower that was behind, and a leader all of whose followers
+    /// were.
     pub(super) as_follower: usize,
     pub(super) as_leader: usize,
 }
@@ -72,7 +76,11 @@ pub(super) struct Replication {
 }
 
 impl Replication {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent, histograms: &Histograms) {
+    pub(super) fn fold(
+        &mut self,
+        TimedEvent { time_us, event, .. }: &TimedEvent,
+        histograms: &Histograms,
+    ) {
         let copy = self.copies.last_mut();
         match (event, RunEvent::of(event)) {
             (Event::ControllerImage(image), _) => {
@@ -83,19 +91,38 @@ impl Replication {
             (Event::ControllerRecord(record), _) => self.record(*time_us, &record.change),
             (Event::Second(second), _) => {
                 let from_us = second.second * SECOND_US;
-                let copy = copy.filter(|copy| copy.during.start < from_us + SECOND_US && from_us < copy.during.end);
-                if let Some((copy, latency)) = copy.zip(histograms.response_ok.as_ref().or(histograms.service_ok.as_ref())) {
+                let copy = copy.filter(|copy| {
+                    copy.during.start < from_us + SECOND_US && from_us < copy.during.end
+                });
+                if let Some((copy, latency)) = copy.zip(
+                    histograms
+                        .response_ok
+                        .as_ref()
+                        .or(histograms.service_ok.as_ref()),
+                ) {
                     // `Loads` reports a histogram that cannot be merged.
-                    let _ = add(copy.latencies.entry(second.group.clone()).or_default(), latency);
+                    let _ = add(
+                        copy.latencies.entry(second.group.clone()).or_default(),
+                        latency,
+                    );
                 }
             }
-            (Event::Broker(sample), _) if self.pending.iter().any(|(_, broker)| *broker == sample.node) => {
-                let received = sample.usage.and_then(|usage| Some((usage.read_at_us, usage.rx_bytes_total?)));
+            (Event::Broker(sample), _)
+                if self
+                    .pending
+                    .iter()
+                    .any(|(_, broker)| *broker == sample.node) =>
+            {
+                let received = sample
+                    .usage
+                    .and_then(|usage| Some((usage.read_at_us, usage.rx_bytes_total?)));
                 if let Some((copy, received)) = copy.zip(received) {
                     copy.received.entry(sample.node).or_insert([received; 2])[1] = received;
                 }
             }
-            (_, Some(RunEvent::Followers { samples })) if self.suspects.len() < SECONDS_MAX => self.followers(*time_us, samples),
+            (_, Some(RunEvent::Followers { samples })) if self.suspects.len() < SECONDS_MAX => {
+                self.followers(*time_us, samples)
+            }
             _ => {}
         }
         if let Some(copy) = self.copies.last_mut()
@@ -108,7 +135,8 @@ impl Replication {
 
     fn record(&mut self, at_us: i64, change: &ControllerChange) {
         match change {
-            ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => self.partition(at_us, state),
+            ControllerChange::PartitionCreated(state)
+            | ControllerChange::PartitionChanged(state) => self.partition(at_us, state),
             ControllerChange::TopicRemoved { topic, .. } => {
                 self.partitions.retain(|name, _| name.topic != *topic);
                 self.pending.retain(|(name, _)| name.topic != *topic);
@@ -118,22 +146,41 @@ impl Replication {
                 if state.is_fenced || state.in_controlled_shutdown {
                     return self.pending.retain(|(_, of)| *of != broker);
                 }
-                let lags = |of: &PartitionState| of.leader.is_some() && of.replicas.contains(&broker) && !of.isr.contains(&broker);
-                let lagging = Vec::from_iter(self.partitions.iter().filter(|(_, of)| lags(of)).map(|(name, _)| name.clone()));
+                let lags = |of: &PartitionState| {
+                    of.leader.is_some()
+                        && of.replicas.contains(&broker)
+                        && !of.isr.contains(&broker)
+                };
+                let lagging = Vec::from_iter(
+                    self.partitions
+                        .iter()
+                        .filter(|(_, of)| lags(of))
+                        .map(|(name, _)| name.clone()),
+                );
                 for name in lagging {
                     self.begin(at_us, (name, broker), false);
                 }
             }
-            ControllerChange::Config { name, key, value, .. } if key.contains(".replication.throttled.") => {
-                self.throttles.insert((name.clone(), key.clone()), value.clone().unwrap_or_default());
+            ControllerChange::Config {
+                name, key, value, ..
+            } if key.contains(".replication.throttled.") => {
+                self.throttles.insert(
+                    (name.clone(), key.clone()),
+                    value.clone().unwrap_or_default(),
+                );
             }
             _ => {}
         }
     }
 
     fn partition(&mut self, at_us: i64, state: &PartitionState) {
-        let name = TopicPartition { topic: state.topic.clone(), partition: state.partition };
-        let Some(before) = self.partitions.insert(name.clone(), state.clone()) else { return };
+        let name = TopicPartition {
+            topic: state.topic.clone(),
+            partition: state.partition,
+        };
+        let Some(before) = self.partitions.insert(name.clone(), state.clone()) else {
+            return;
+        };
         for broker in before.replicas.iter().chain(&state.replicas) {
             if state.isr.contains(broker) || !state.replicas.contains(broker) {
                 self.pending.remove(&(name.clone(), *broker));
@@ -145,22 +192,57 @@ impl Replication {
 
     fn begin(&mut self, at_us: i64, replica: (TopicPartition, BrokerId), is_reassignment: bool) {
         // Each holds histograms.
-        if self.copies.last().is_none_or(|last| last.during.end < i64::MAX) && self.copies.len() < STEPS_MAX {
-            self.copies.push(Copying { during: at_us..i64::MAX, is_reassignment, ..Copying::default() });
+        if self
+            .copies
+            .last()
+            .is_none_or(|last| last.during.end < i64::MAX)
+            && self.copies.len() < STEPS_MAX
+        {
+            self.copies.push(Copying {
+                during: at_us..i64::MAX,
+                is_reassignment,
+                ..Copying::default()
+            });
         }
-        let Some(copy) = self.copies.last_mut().filter(|last| last.during.end == i64::MAX) else { return };
-        if self.throttles.iter().any(|((name, _), value)| name == replica.0.topic.as_str() && !value.is_empty()) {
-            copy.throttle = self.throttles.values().filter_map(|value| value.parse().ok()).min();
+        let Some(copy) = self
+            .copies
+            .last_mut()
+            .filter(|last| last.during.end == i64::MAX)
+        else {
+            return;
+        };
+        if self
+            .throttles
+            .iter()
+            .any(|((name, _), value)| name == replica.0.topic.as_str() && !value.is_empty())
+        {
+            copy.throttle = self
+                .throttles
+                .values()
+                .filter_map(|value| value.parse().ok())
+                .min();
         }
         copy.replicas.insert(replica.clone());
         self.pending.insert(replica);
     }
 
-    /// A leader whose followers are all behind is the likelier cause. With one follower, it can be either.
+    /// A leader whose followers are all behind is the likelier cause. With one follower, it can be
+    /// either.
     fn followers(&mut self, at_us: i64, samples: &[FollowerSample]) {
-        let mut suspects = Suspects { at_us, ..Suspects::default() };
-        for FollowerSample { partition, leader, behind } in samples {
-            let isr = self.partitions.get(partition).map_or(&[][..], |state| &state.isr);
+        let mut suspects = Suspects {
+            at_us,
+            ..Suspects::default()
+        };
+        for FollowerSample {
+            partition,
+            leader,
+            behind,
+        } in samples
+        {
+            let isr = self
+                .partitions
+                .get(partition)
+                .map_or(&[][..], |state| &state.isr);
             let behind = Vec::from_iter(behind.iter().filter(|broker| isr.contains(broker)));
             let are_all_behind = !behind.is_empty() && behind.len() + 1 == isr.len();
             if are_all_behind {
@@ -173,19 +255,36 @@ impl Replication {
         self.suspects.push(suspects);
     }
 
-    /// The brokers that a third of the seconds point to, and at least half as many as to any other. Several cannot be told apart.
+    /// The brokers that a third of the seconds point to, and at least half as many as to any other.
+    /// Several cannot be told apart.
     pub(super) fn slow_replicas(&self, during: &Range<i64>) -> Vec<SlowReplica> {
         let mut all: BTreeMap<BrokerId, SlowReplica> = BTreeMap::new();
-        for Suspects { followers, leaders, .. } in self.suspects.iter().filter(|second| during.contains(&second.at_us)) {
+        for Suspects {
+            followers, leaders, ..
+        } in self
+            .suspects
+            .iter()
+            .filter(|second| during.contains(&second.at_us))
+        {
             for &broker in followers.union(leaders) {
-                let one = all.entry(broker).or_insert(SlowReplica { broker, as_follower: 0, as_leader: 0 });
+                let one = all.entry(broker).or_insert(SlowReplica {
+                    broker,
+                    as_follower: 0,
+                    as_leader: 0,
+                });
                 one.as_follower += usize::from(followers.contains(&broker));
                 one.as_leader += usize::from(leaders.contains(&broker));
             }
         }
         let count = |one: &SlowReplica| one.as_follower + one.as_leader;
         let third = (during.end.abs_diff(during.start) / SECOND_US.unsigned_abs() / 3) as usize;
-        let most = all.values().map(count).max().filter(|most| *most >= SAMPLES_MIN.max(third));
-        all.into_values().filter(|value| most.is_some_and(|most| 2 * count(value) > most)).collect()
+        let most = all
+            .values()
+            .map(count)
+            .max()
+            .filter(|most| *most >= SAMPLES_MIN.max(third));
+        all.into_values()
+            .filter(|value| most.is_some_and(|most| 2 * count(value) > most))
+            .collect()
     }
 }

@@ -32,11 +32,15 @@ impl Requesters {
         match &timed.event {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
-                self.groups.extend(run.requesters.iter().map(RequesterTotals::new));
+                self.groups
+                    .extend(run.requesters.iter().map(RequesterTotals::new));
             }
             Event::RequesterSecond(second) => {
                 let steady_us = self.steady_us;
-                let group = self.groups.iter_mut().find(|group| group.finding.name == second.group);
+                let group = self
+                    .groups
+                    .iter_mut()
+                    .find(|group| group.finding.name == second.group);
                 if group.is_some_and(|group| group.add(second, steady_us).is_err()) {
                     self.unreadable += 1;
                 }
@@ -52,9 +56,23 @@ impl Requesters {
 
 impl RequesterTotals {
     fn new(info: &RequesterInfo) -> Self {
-        let RequesterInfo { name, requesters, list } = info.clone();
-        let finding = RequesterFinding { name, requesters, list, ..RequesterFinding::default() };
-        Self { finding, round_trips: [None, None, None], response: None, sent: PeakSecond::default() }
+        let RequesterInfo {
+            name,
+            requesters,
+            list,
+        } = info.clone();
+        let finding = RequesterFinding {
+            name,
+            requesters,
+            list,
+            ..RequesterFinding::default()
+        };
+        Self {
+            finding,
+            round_trips: [None, None, None],
+            response: None,
+            sent: PeakSecond::default(),
+        }
     }
 
     fn add(&mut self, second: &RequesterSecond, steady_us: i64) -> Result<(), HistogramError> {
@@ -70,12 +88,18 @@ impl RequesterTotals {
         finding.partitions_max = finding.partitions_max.max(second.partitions_max);
         add_all(&mut finding.by_node, &second.by_node);
         add_all(&mut finding.errors, &second.errors);
-        merge(&mut self.round_trips[Window::of(second.second, steady_us) as usize], second.round_trips()?)?;
+        merge(
+            &mut self.round_trips[Window::of(second.second, steady_us) as usize],
+            second.round_trips()?,
+        )?;
         merge(&mut self.response, second.responses()?)
     }
 
     fn finding(&self) -> RequesterFinding {
-        let [warmup, baseline, after] = self.round_trips.each_ref().map(|histogram| quantiles(histogram.as_ref()));
+        let [warmup, baseline, after] = self
+            .round_trips
+            .each_ref()
+            .map(|histogram| quantiles(histogram.as_ref()));
         RequesterFinding {
             bytes_per_response: self.finding.response_bytes.checked_div(self.finding.ok),
             sent_per_second_max: self.sent.max(),
@@ -107,12 +131,28 @@ mod tests {
         for event in &sample.events {
             requesters.fold(event);
         }
-        let [storm] = &requesters.findings()[..] else { panic!() };
-        assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (1_300, 1_400, 1_380, 20));
-        assert_eq!((storm.sent_per_second_max, storm.bytes_per_response), (150, Some(13 * 500_000 / 1_380)));
-        assert_eq!((storm.topics_max, storm.partitions_max), (Some(10), Some(100)));
+        let [storm] = &requesters.findings()[..] else {
+            panic!()
+        };
+        assert_eq!(
+            (storm.due, storm.sent, storm.ok, storm.failed),
+            (1_300, 1_400, 1_380, 20)
+        );
+        assert_eq!(
+            (storm.sent_per_second_max, storm.bytes_per_response),
+            (150, Some(13 * 500_000 / 1_380))
+        );
+        assert_eq!(
+            (storm.topics_max, storm.partitions_max),
+            (Some(10), Some(100))
+        );
         assert_eq!(storm.errors, [("disconnected".to_owned(), 20)].into());
-        let counts = [storm.warmup_round_trip, storm.baseline_round_trip, storm.after_round_trip].map(|window| window.unwrap().count);
+        let counts = [
+            storm.warmup_round_trip,
+            storm.baseline_round_trip,
+            storm.after_round_trip,
+        ]
+        .map(|window| window.unwrap().count);
         assert_eq!(counts, [100, 1_000, 200]);
         assert_eq!(requesters.unreadable, 0);
     }

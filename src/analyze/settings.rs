@@ -23,7 +23,8 @@ pub(crate) const fn property(name: &'static str, default: i64) -> Property {
 const SESSION_TIMEOUT: Property = property("broker.session.timeout.ms", 9_000);
 const ZOOKEEPER_SESSION_TIMEOUT: Property = property("zookeeper.session.timeout.ms", 18_000);
 pub(crate) const HEARTBEAT_INTERVAL: Property = property("broker.heartbeat.interval.ms", 2_000);
-pub(crate) const QUORUM_FETCH_TIMEOUT: Property = property("controller.quorum.fetch.timeout.ms", 2_000);
+pub(crate) const QUORUM_FETCH_TIMEOUT: Property =
+    property("controller.quorum.fetch.timeout.ms", 2_000);
 pub(crate) const REPLICA_LAG: Property = property("replica.lag.time.max.ms", 30_000);
 pub(crate) const MIN_ISR: Property = property("min.insync.replicas", 1);
 pub(crate) const REQUEST_TIMEOUT: Property = property("request.timeout.ms", 30_000);
@@ -54,15 +55,30 @@ impl Settings {
         };
         // Text that is not TOML is among the problems.
         let written = run.plan_text.parse::<toml::Table>().ok();
-        // A run before 0.3.0 does not say that its plan was built in code. A text with at most a name holds no check that could be missed.
-        let has_content = written.as_ref().is_none_or(|table| table.keys().any(|key| key != "name"));
-        Self { plan, written: written.unwrap_or_default(), error: error.filter(|_| has_content), criteria: None }
+        // A run before 0.3.0 does not say that its plan was built in code. A text with at most a
+        // name holds no check that could be missed.
+        let has_content = written
+            .as_ref()
+            .is_none_or(|table| table.keys().any(|key| key != "name"));
+        Self {
+            plan,
+            written: written.unwrap_or_default(),
+            error: error.filter(|_| has_content),
+            criteria: None,
+        }
     }
 
     /// Why the plan cannot be read, unless it never had a text.
     pub(crate) fn error(&self) -> Option<&str> {
-        let is_built_in_code = self.criteria.as_ref().is_some_and(|criteria| criteria.is_built_in_code);
-        if is_built_in_code { None } else { self.error.as_deref() }
+        let is_built_in_code = self
+            .criteria
+            .as_ref()
+            .is_some_and(|criteria| criteria.is_built_in_code);
+        if is_built_in_code {
+            None
+        } else {
+            self.error.as_deref()
+        }
     }
 
     pub(crate) fn consumer_groups(&self) -> &[GroupSpec] {
@@ -73,14 +89,20 @@ impl Settings {
     pub(crate) fn may_be_job(&self, app: &str) -> bool {
         match &self.plan {
             Some(plan) => plan.apps.iter().any(|spec| spec.name == app && spec.is_job),
-            None => self.criteria.as_ref().is_none_or(|criteria| criteria.jobs.iter().any(|job| job == app)),
+            None => self
+                .criteria
+                .as_ref()
+                .is_none_or(|criteria| criteria.jobs.iter().any(|job| job == app)),
         }
     }
 
     pub(crate) fn is_strict(&self) -> bool {
         match &self.plan {
             Some(plan) => plan.is_strict,
-            None => self.criteria.as_ref().is_some_and(|criteria| criteria.is_strict),
+            None => self
+                .criteria
+                .as_ref()
+                .is_some_and(|criteria| criteria.is_strict),
         }
     }
 
@@ -89,25 +111,40 @@ impl Settings {
     }
 
     pub(crate) fn uses_zookeeper(&self) -> bool {
-        self.plan.as_ref().is_some_and(|plan| plan.cluster.uses_zookeeper)
+        self.plan
+            .as_ref()
+            .is_some_and(|plan| plan.cluster.uses_zookeeper)
     }
 
     /// The timeout after which the cluster gives up on a silent broker.
     pub(crate) fn session_timeout(&self) -> Property {
-        if self.uses_zookeeper() { ZOOKEEPER_SESSION_TIMEOUT } else { SESSION_TIMEOUT }
+        if self.uses_zookeeper() {
+            ZOOKEEPER_SESSION_TIMEOUT
+        } else {
+            SESSION_TIMEOUT
+        }
     }
 
-    /// Whether the plan has `brokers` and `controllers`. In ZooKeeper mode, `nodes` gives a dedicated layout too.
+    /// Whether the plan has `brokers` and `controllers`. In ZooKeeper mode, `nodes` gives a
+    /// dedicated layout too.
     pub(crate) fn counts_roles(&self) -> bool {
-        self.written.get("cluster").is_some_and(|cluster| cluster.get("brokers").is_some())
+        self.written
+            .get("cluster")
+            .is_some_and(|cluster| cluster.get("brokers").is_some())
     }
 
     pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
-        self.consumer_groups().iter().find(|group| group.name == name)
+        self.consumer_groups()
+            .iter()
+            .find(|group| group.name == name)
     }
 
     pub(crate) fn outage_threshold_us(&self) -> Option<i64> {
-        crate::model::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
+        crate::model::units::duration(self.written.get("outage-threshold")?.as_str()?)
+            .ok()?
+            .as_micros()
+            .try_into()
+            .ok()
     }
 
     pub(crate) fn group(&self, name: &str) -> Option<&ProducerSpec> {
@@ -115,53 +152,85 @@ impl Settings {
     }
 
     pub(crate) fn topic(&self, name: &str) -> Option<&TopicSpec> {
-        self.plan.as_ref()?.topics.iter().find(|topic| topic.name.as_str() == name)
+        self.plan
+            .as_ref()?
+            .topics
+            .iter()
+            .find(|topic| topic.name.as_str() == name)
     }
 
     /// A property that an existing cluster did not report is unknown.
     pub(crate) fn of_brokers(&self, property: Property) -> Option<i64> {
-        number(self.plan.as_ref()?.cluster.config.get(property.name), self.existing().is_none().then_some(property.default))
+        number(
+            self.plan.as_ref()?.cluster.config.get(property.name),
+            self.existing().is_none().then_some(property.default),
+        )
     }
 
     pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {
-        number(self.topic(topic)?.config.get(property.name), self.of_brokers(property))
+        number(
+            self.topic(topic)?.config.get(property.name),
+            self.of_brokers(property),
+        )
     }
 
     pub(crate) fn allows_unclean_elections(&self, topic: &str) -> bool {
         let of_brokers = || self.plan.as_ref()?.cluster.config.get(UNCLEAN_ELECTIONS);
-        let value = self.topic(topic).and_then(|topic| topic.config.get(UNCLEAN_ELECTIONS)).or_else(of_brokers);
+        let value = self
+            .topic(topic)
+            .and_then(|topic| topic.config.get(UNCLEAN_ELECTIONS))
+            .or_else(of_brokers);
         value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// The defaults are the Java client's, so an unset property of librdkafka is unknown.
     pub(crate) fn of_group(&self, group: &str, property: Property) -> Option<i64> {
         let group = self.group(group)?;
-        number(group.config.get(property.name), (group.engine != EngineKind::Librdkafka).then_some(property.default))
+        number(
+            group.config.get(property.name),
+            (group.engine != EngineKind::Librdkafka).then_some(property.default),
+        )
     }
 
-    /// A broker timeout in microseconds, as a bound on how long ago a failure began. Falls back to Kafka's default if unknown.
+    /// A broker timeout in microseconds, as a bound on how long ago a failure began. Falls back to
+    /// Kafka's default if unknown.
     pub(crate) fn timeout_us(&self, property: Property) -> i64 {
-        self.of_brokers(property).unwrap_or(property.default).clamp(0, i32::MAX.into()) * 1_000
+        self.of_brokers(property)
+            .unwrap_or(property.default)
+            .clamp(0, i32::MAX.into())
+            * 1_000
     }
 
     pub(crate) fn waits_for_followers(&self, group: &str) -> bool {
-        self.group(group).is_none_or(ProducerSpec::waits_for_followers)
+        self.group(group)
+            .is_none_or(ProducerSpec::waits_for_followers)
     }
 }
 
 /// No cause or advice may rest on a setting that the cluster ignored.
 fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
     let mut by_name = BTreeMap::of(topics.iter_mut().map(|topic| (topic.name.clone(), topic)));
-    for Unapplied { topics: names, planned, found } in unapplied {
+    for Unapplied {
+        topics: names,
+        planned,
+        found,
+    } in unapplied
+    {
         for name in names {
-            let Some(topic) = by_name.get_mut(name) else { continue };
+            let Some(topic) = by_name.get_mut(name) else {
+                continue;
+            };
             match (planned, found) {
                 (_, Found::Other(TopicSetting::Property { name, value })) => {
                     topic.config.insert(name.clone(), value.clone());
                 }
                 (_, Found::Other(TopicSetting::Partitions(count))) => topic.partitions = *count,
-                (_, Found::Other(TopicSetting::Replication(factor))) => topic.replication = Replication::Factor(*factor),
-                (_, Found::Other(TopicSetting::Assignment(rows))) => topic.replication = Replication::Assignment(rows.clone()),
+                (_, Found::Other(TopicSetting::Replication(factor))) => {
+                    topic.replication = Replication::Factor(*factor)
+                }
+                (_, Found::Other(TopicSetting::Assignment(rows))) => {
+                    topic.replication = Replication::Assignment(rows.clone())
+                }
                 (TopicSetting::Property { name, .. }, Found::Absent) => {
                     topic.config.remove(name);
                 }

@@ -24,7 +24,13 @@ impl Spread {
         sorted.sort_unstable();
         let min = *sorted.first()?;
         let max = *sorted.last()?;
-        Some(Self { count: sorted.len() as u64, min, median: nearest_rank(&sorted, 50), p99: nearest_rank(&sorted, 99), max })
+        Some(Self {
+            count: sorted.len() as u64,
+            min,
+            median: nearest_rank(&sorted, 50),
+            p99: nearest_rank(&sorted, 99),
+            max,
+        })
     }
 }
 
@@ -39,11 +45,19 @@ mod tests {
 
     #[test]
     fn every_statistic_is_an_observed_value() {
-        let table: [(&[i64], [i64; 4]); 4] =
-            [(&[7], [7, 7, 7, 7]), (&[9, -3], [-3, -3, 9, 9]), (&[3, 1, 2], [1, 2, 3, 3]), (&[0, 0, 0, 5], [0, 0, 5, 5])];
+        let table: [(&[i64], [i64; 4]); 4] = [
+            (&[7], [7, 7, 7, 7]),
+            (&[9, -3], [-3, -3, 9, 9]),
+            (&[3, 1, 2], [1, 2, 3, 3]),
+            (&[0, 0, 0, 5], [0, 0, 5, 5]),
+        ];
         for (values, expected) in table {
             let spread = Spread::of(values.iter().copied()).unwrap();
-            assert_eq!([spread.min, spread.median, spread.p99, spread.max], expected, "{values:?}");
+            assert_eq!(
+                [spread.min, spread.median, spread.p99, spread.max],
+                expected,
+                "{values:?}"
+            );
         }
         assert_eq!(Spread::of([]), None);
         assert_eq!(Spread::of(1..=1000).unwrap().p99, 990);

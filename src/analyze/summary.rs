@@ -16,17 +16,36 @@ const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
-    let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))));
+    let mut sentences = Vec::from_iter(
+        (!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))),
+    );
     sentences.extend(findings.errors().map(|errors| format!("Errors: {errors}.")));
-    sentences.extend(findings.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
-    sentences.extend(findings.damage.iter().take(INCIDENTS_MAX).map(|damage| damage.explanation.clone()));
+    sentences.extend(
+        findings
+            .apps
+            .iter()
+            .flat_map(|app| &app.bugs)
+            .map(|bug| format!("Client bug: {}", bug.evidence)),
+    );
+    sentences.extend(
+        findings
+            .damage
+            .iter()
+            .take(INCIDENTS_MAX)
+            .map(|damage| damage.explanation.clone()),
+    );
     let incidents = findings.by_severity();
     sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
     if incidents.is_empty() && !findings.incidents.is_empty() {
-        sentences.push("No step stalled any partition for longer than the outage threshold.".to_owned());
+        sentences
+            .push("No step stalled any partition for longer than the outage threshold.".to_owned());
     }
     sentences.extend(overlaps(findings).into_iter().take(INCIDENTS_MAX));
-    let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
+    let never = incidents
+        .iter()
+        .filter(|incident| !incident.is_of_group())
+        .map(|incident| incident.never_recovered)
+        .sum();
     if never > 0 {
         sentences.push(format!("{} never recovered.", pairs(never)));
     }
@@ -37,41 +56,78 @@ pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
 }
 
 pub(crate) fn has_only_apps(findings: &Findings) -> bool {
-    !findings.groups.is_empty() && findings.groups.iter().all(|group| group.engine == APP_ENGINE)
+    !findings.groups.is_empty()
+        && findings
+            .groups
+            .iter()
+            .all(|group| group.engine == APP_ENGINE)
 }
 
 /// Where the audit found a loss, or what it left out. Records that were only deleted are no loss.
 pub(crate) fn audit_sentence(findings: &Findings) -> Option<String> {
     let audit = findings.audit.as_ref()?;
     let is_only_deleted = (1..=findings.deleted_records(None)).contains(&audit.totals.lost);
-    if is_only_deleted { None } else { audit::sentence(audit) }
+    if is_only_deleted {
+        None
+    } else {
+        audit::sentence(audit)
+    }
 }
 
 /// Findings that belong to no incident: deleted topics and the time to discover new partitions.
 pub(crate) fn notes(findings: &Findings) -> Vec<String> {
-    findings.deleted_topics.iter().map(deleted_topic).chain(findings.growth.iter().map(growth)).collect()
+    findings
+        .deleted_topics
+        .iter()
+        .map(deleted_topic)
+        .chain(findings.growth.iter().map(growth))
+        .collect()
 }
 
 fn incident(incident: &Incident) -> String {
-    let Incident { incident: number, name, stalled_pairs, explanation, .. } = incident;
-    let all = if incident.is_of_group() { format!("{} partitions", incident.total_pairs) } else { pairs(incident.total_pairs) };
+    let Incident {
+        incident: number,
+        name,
+        stalled_pairs,
+        explanation,
+        ..
+    } = incident;
+    let all = if incident.is_of_group() {
+        format!("{} partitions", incident.total_pairs)
+    } else {
+        pairs(incident.total_pairs)
+    };
     let longest = seconds(incident.longest_outage_ms * 1_000);
-    let stalled = if *stalled_pairs == 0 { String::new() } else { format!(", stalled {stalled_pairs} of {all} for up to {longest} s") };
+    let stalled = if *stalled_pairs == 0 {
+        String::new()
+    } else {
+        format!(", stalled {stalled_pairs} of {all} for up to {longest} s")
+    };
     format!("Incident {number}, {name}{stalled}. {explanation}")
 }
 
 /// The outages that span several incidents, the longest first.
 pub(crate) fn overlaps(findings: &Findings) -> Vec<String> {
-    let mut overlaps: Vec<&Overlap> = findings.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).collect();
+    let mut overlaps: Vec<&Overlap> = findings
+        .incidents
+        .iter()
+        .filter_map(|incident| incident.overlap.as_ref())
+        .collect();
     overlaps.order_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
     let sentence = |overlap: &Overlap| {
         let (last, others) = overlap.incidents.split_last()?;
         let length = seconds(overlap.outage_ms * 1_000);
         if others.is_empty() {
-            return Some(format!("An outage of {length} s began in the warm-up; incident {last} shows only the rest."));
+            return Some(format!(
+                "An outage of {length} s began in the warm-up; incident {last} shows only the \
+                 rest."
+            ));
         }
-        Some(format!("An outage of {length} s spans incidents {} and {last}; each shows only its share.", joined(others, ", ")))
+        Some(format!(
+            "An outage of {length} s spans incidents {} and {last}; each shows only its share.",
+            joined(others, ", ")
+        ))
     };
     overlaps.into_iter().filter_map(sentence).collect()
 }
@@ -81,19 +137,36 @@ pub(crate) fn records(findings: &Findings) -> String {
     // Applications are reported separately, because their failures are not visible on the wire.
     let mut totals = findings.totals;
     let audit = findings.audit.as_ref();
-    if findings.groups.iter().any(|group| group.engine == APP_ENGINE) {
+    if findings
+        .groups
+        .iter()
+        .any(|group| group.engine == APP_ENGINE)
+    {
         totals = Totals::default();
-        for group in findings.groups.iter().filter(|group| group.engine != APP_ENGINE) {
+        for group in findings
+            .groups
+            .iter()
+            .filter(|group| group.engine != APP_ENGINE)
+        {
             totals.add(&group.totals);
         }
     }
-    let mut text = format!("{} acknowledged, {} failed", grouped(totals.ok), grouped(totals.failed));
+    let mut text = format!(
+        "{} acknowledged, {} failed",
+        grouped(totals.ok),
+        grouped(totals.failed)
+    );
     text += &match audit {
         None => "; loss, duplicates and reordering unknown (no audit)".to_owned(),
         Some(audit) => {
             let is_exact = audit.is_complete(None);
-            let producers = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
-            let deleted: u64 = producers.map(|group| findings.deleted_records(Some(&group.name))).sum();
+            let producers = findings
+                .groups
+                .iter()
+                .filter(|group| group.engine != APP_ENGINE);
+            let deleted: u64 = producers
+                .map(|group| findings.deleted_records(Some(&group.name)))
+                .sum();
             let mut parts = String::new();
             for (at_least, label) in [
                 (audit.totals.lost.saturating_sub(deleted), "lost"),
@@ -108,14 +181,22 @@ pub(crate) fn records(findings: &Findings) -> String {
             parts
         }
     };
-    text.extend(audit.filter(|audit| audit.corrupt > 0).map(|audit| format!(", {} corrupt", grouped(audit.corrupt))));
+    text.extend(
+        audit
+            .filter(|audit| audit.corrupt > 0)
+            .map(|audit| format!(", {} corrupt", grouped(audit.corrupt))),
+    );
     if totals.indeterminate > 0 {
         text += &format!("; {} indeterminate", grouped(totals.indeterminate));
         text.extend(
-            audit.and_then(|audit| audit.indeterminate_absent(None)).map(|absent| format!(" ({} not in the log)", grouped(absent))),
+            audit
+                .and_then(|audit| audit.indeterminate_absent(None))
+                .map(|absent| format!(" ({} not in the log)", grouped(absent))),
         );
     }
-    let open = totals.due.saturating_sub(totals.ok + totals.failed + totals.indeterminate);
+    let open = totals
+        .due
+        .saturating_sub(totals.ok + totals.failed + totals.indeterminate);
     if open > 0 {
         text.push_str(&format!("; {} due without an outcome", grouped(open)));
     }
@@ -124,13 +205,27 @@ pub(crate) fn records(findings: &Findings) -> String {
 
 /// Producer metrics do not reveal a topic deletion.
 fn deleted_topic((topic, &count): (&TopicName, &u32)) -> String {
-    let times = if count == 1 { String::new() } else { format!(" {count} times") };
-    format!("Topic `{topic}` was deleted{times}: its acknowledged records are gone, and producers get no error for them.")
+    let times = if count == 1 {
+        String::new()
+    } else {
+        format!(" {count} times")
+    };
+    format!(
+        "Topic `{topic}` was deleted{times}: its acknowledged records are gone, and producers get \
+         no error for them."
+    )
 }
 
 /// `Producers of `fast` discovered the 6 partitions of `orders` 0.4 to 5.1 s after the change (50 by age).`
 fn growth(growth: &GrowthFinding) -> String {
-    let GrowthFinding { group, topic, to, producers, never, .. } = growth;
+    let GrowthFinding {
+        group,
+        topic,
+        to,
+        producers,
+        never,
+        ..
+    } = growth;
     let Some(cached) = growth.cached_ms else {
         let who = if *producers == 1 {
             format!("The producer of `{group}` never")
@@ -139,11 +234,23 @@ fn growth(growth: &GrowthFinding) -> String {
         };
         return format!("{who} discovered the {to} partitions of `{topic}`.");
     };
-    let who = if *producers == 1 { "The producer" } else { "Producers" };
+    let who = if *producers == 1 {
+        "The producer"
+    } else {
+        "Producers"
+    };
     let after = range_s(cached.min, cached.max);
-    let mut text = format!("{who} of `{group}` discovered the {to} partitions of `{topic}` {after} after the change");
-    let known = growth.by_reason.iter().filter(|(reason, _)| *reason != UNKNOWN_REASON);
-    let by = joined(known.map(|(reason, count)| format!("{count} by {reason}")), ", ");
+    let mut text = format!(
+        "{who} of `{group}` discovered the {to} partitions of `{topic}` {after} after the change"
+    );
+    let known = growth
+        .by_reason
+        .iter()
+        .filter(|(reason, _)| *reason != UNKNOWN_REASON);
+    let by = joined(
+        known.map(|(reason, count)| format!("{count} by {reason}")),
+        ", ",
+    );
     if !by.is_empty() {
         text.push_str(&format!(" ({by})"));
     }
@@ -151,18 +258,28 @@ fn growth(growth: &GrowthFinding) -> String {
         text.push_str(&format!("; {never} of {producers} never did"));
     }
     if let count @ 1.. = non_periodic(growth) {
-        text.push_str(&format!("; {count} refreshed for a reason other than metadata.max.age.ms"));
+        text.push_str(&format!(
+            "; {count} refreshed for a reason other than metadata.max.age.ms"
+        ));
     }
     text + "."
 }
 
 pub(crate) fn pairs(count: u64) -> String {
-    if count == 1 { "1 producer-partition pair".to_owned() } else { format!("{count} producer-partition pairs") }
+    if count == 1 {
+        "1 producer-partition pair".to_owned()
+    } else {
+        format!("{count} producer-partition pairs")
+    }
 }
 
 fn range_s(min_ms: i64, max_ms: i64) -> String {
     let [min, max] = [min_ms, max_ms].map(|ms| seconds(ms * 1_000));
-    if min == max { format!("{min} s") } else { format!("{min} to {max} s") }
+    if min == max {
+        format!("{min} s")
+    } else {
+        format!("{min} to {max} s")
+    }
 }
 
 #[test]
@@ -177,10 +294,19 @@ fn growth_is_worded_for_one_producer_and_without_unknown_reasons() {
             producers: 1,
             never: 1 - cached_ms.len() as u64,
             cached_ms: crate::analyze::Spread::of(cached_ms.iter().copied()),
-            by_reason: cached_ms.iter().map(|_| (UNKNOWN_REASON.to_owned(), 1)).collect(),
+            by_reason: cached_ms
+                .iter()
+                .map(|_| (UNKNOWN_REASON.to_owned(), 1))
+                .collect(),
             first_use_ms: None,
         })
     };
-    assert_eq!(sentence(&[]), "The producer of `g` never discovered the 6 partitions of `t`.");
-    assert_eq!(sentence(&[1_200]), "The producer of `g` discovered the 6 partitions of `t` 1.2 s after the change.");
+    assert_eq!(
+        sentence(&[]),
+        "The producer of `g` never discovered the 6 partitions of `t`."
+    );
+    assert_eq!(
+        sentence(&[1_200]),
+        "The producer of `g` discovered the 6 partitions of `t` 1.2 s after the change."
+    );
 }

@@ -1,6 +1,8 @@
-//! Detects unplanned faults, such as a removed container or a broker that exited by itself. They invalidate the run's results.
+//! Detects unplanned faults, such as a removed container or a broker that exited by itself. They
+//! invalidate the run's results.
 //!
-//! Compares the state that steps should leave each node in with the container state, which is polled once a second.
+//! Compares the state that steps should leave each node in with the container state, which is
+//! polled once a second.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,8 @@ use crate::record::step::StepLedger;
 
 #[derive(Clone, Debug)]
 struct Planned {
-    /// Acceptable states: the target of the last step, plus earlier states as long as a poll can still show them.
+    /// Acceptable states: the target of the last step, plus earlier states as long as a poll can
+    /// still show them.
     allowed: Vec<NodeEffect>,
     step: Option<StepNumber>,
     /// When that step completed; `None` if it is in progress or failed.
@@ -22,7 +25,11 @@ struct Planned {
 
 impl Default for Planned {
     fn default() -> Self {
-        Self { allowed: vec![NodeEffect::Running], step: None, done_us: Some(i64::MIN) }
+        Self {
+            allowed: vec![NodeEffect::Running],
+            step: None,
+            done_us: Some(i64::MIN),
+        }
     }
 }
 
@@ -40,7 +47,11 @@ impl Unplanned {
         match &timed.event {
             Event::StepRequested { step, nodes, .. } => {
                 let effect = steps.get(*step).map(|step| step.effect.on_nodes());
-                let Some(state @ (NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Running)) = effect else { return };
+                let Some(state @ (NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Running)) =
+                    effect
+                else {
+                    return;
+                };
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();
                     planned.allowed.push(state);
@@ -48,8 +59,16 @@ impl Unplanned {
                     planned.done_us = None;
                 }
             }
-            Event::StepFinished { step, outcome: StepOutcome::Done, .. } => {
-                for planned in self.planned.values_mut().filter(|planned| planned.step == Some(*step)) {
+            Event::StepFinished {
+                step,
+                outcome: StepOutcome::Done,
+                ..
+            } => {
+                for planned in self
+                    .planned
+                    .values_mut()
+                    .filter(|planned| planned.step == Some(*step))
+                {
                     planned.done_us = Some(timed.time_us);
                 }
             }
@@ -62,8 +81,9 @@ impl Unplanned {
         }
     }
 
-    /// A poll carries its start time but is recorded after all nodes were polled, so it may follow steps that it does not reflect. Only a
-    /// poll that started after the last step completed must show that step's effect.
+    /// A poll carries its start time but is recorded after all nodes were polled, so it may follow
+    /// steps that it does not reflect. Only a poll that started after the last step completed must
+    /// show that step's effect.
     fn observe(&mut self, node: BrokerId, state: &str, time_us: i64) {
         let planned = self.planned.entry(node).or_default();
         if planned.done_us.is_some_and(|done_us| time_us > done_us) {
@@ -82,7 +102,11 @@ impl Unplanned {
     }
 
     fn report(&mut self, node: BrokerId, state: &str, time_us: i64) {
-        let finding = UnplannedFinding { node: node.0, state: state.to_owned(), seen_ms: millis(time_us) };
+        let finding = UnplannedFinding {
+            node: node.0,
+            state: state.to_owned(),
+            seen_ms: millis(time_us),
+        };
         let found = self.found.entry(node).or_insert_with(|| finding.clone());
         if found.state == "exited" && state == "absent" {
             *found = finding;
@@ -105,7 +129,8 @@ impl UnplannedFinding {
         };
         let seen_s = self.seen_ms / 1000;
         format!(
-            "the container of node {} {what} (observed at {seen_s} s) without a step of the plan, so the results include an unplanned fault",
+            "the container of node {} {what} (observed at {seen_s} s) without a step of the plan, \
+             so the results include an unplanned fault",
             self.node
         )
     }
@@ -120,7 +145,11 @@ mod tests {
     fn found(stream: &Sample) -> Vec<(i32, String, i64)> {
         let mut unplanned = Unplanned::default();
         stream.replay(|event, steps| unplanned.fold(event, steps));
-        unplanned.findings().into_iter().map(|found| (found.node, found.state, found.seen_ms)).collect()
+        unplanned
+            .findings()
+            .into_iter()
+            .map(|found| (found.node, found.state, found.seen_ms))
+            .collect()
     }
 
     fn is(state: &'static str) -> impl Fn(&mut BrokerSecond) {
@@ -176,13 +205,19 @@ mod tests {
             .broker(2, 2, is("exited"))
             .broker(2, 3, is("running"));
         assert_eq!(found(&stream), []);
-        let done = stream.done(1, 4_100, StepOutcome::Done).broker(2, 3, is("running")).broker(2, 4, is("running"));
+        let done = stream
+            .done(1, 4_100, StepOutcome::Done)
+            .broker(2, 3, is("running"))
+            .broker(2, 4, is("running"));
         assert_eq!(found(&done), [(2, "running".to_owned(), 5_000)]);
     }
 
     #[test]
     fn a_removed_container_replaces_an_exit() {
-        let stream = Sample::new(&[("steady", 1)]).broker(2, 1, is("exited")).broker(2, 2, is("absent")).broker(2, 3, is("absent"));
+        let stream = Sample::new(&[("steady", 1)])
+            .broker(2, 1, is("exited"))
+            .broker(2, 2, is("absent"))
+            .broker(2, 3, is("absent"));
         assert_eq!(found(&stream), [(2, "absent".to_owned(), 3_000)]);
     }
 
@@ -196,7 +231,14 @@ mod tests {
             .broker(3, 3, is("paused"))
             .step(2, "kill", "4", 4_000)
             .broker(4, 4, is("absent"));
-        let expected = [(2, "exited", 4_000), (3, "paused", 4_000), (4, "absent", 5_000)];
-        assert_eq!(found(&stream), expected.map(|(node, state, seen_ms)| (node, state.to_owned(), seen_ms)));
+        let expected = [
+            (2, "exited", 4_000),
+            (3, "paused", 4_000),
+            (4, "absent", 5_000),
+        ];
+        assert_eq!(
+            found(&stream),
+            expected.map(|(node, state, seen_ms)| (node, state.to_owned(), seen_ms))
+        );
     }
 }

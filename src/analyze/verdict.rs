@@ -1,4 +1,5 @@
-//! The verdict: applies the [`CHECKS`] to each subject of a run. The [`Class`] of each reason gives its precedence.
+//! The verdict: applies the [`CHECKS`] to each subject of a run. The [`Class`] of each reason gives
+//! its precedence.
 
 mod apps;
 mod checks;
@@ -29,7 +30,8 @@ use crate::record::step::StepRecord;
 /// A p99 send lateness in the baseline above this invalidates the run.
 pub(super) const LATENESS_P99_MAX_US: u64 = 20_000;
 
-/// The lateness of a record after the warm-up, or a process stall, above which the run is invalid. It would look like an outage.
+/// The lateness of a record after the warm-up, or a process stall, above which the run is invalid.
+/// It would look like an outage.
 const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
 
 pub(super) struct Evidence<'a> {
@@ -69,7 +71,8 @@ enum CheckSubject<'a> {
 #[derive(Clone, Copy)]
 struct Unrecovered {
     pairs: u64,
-    /// A benchmark cut the drain short, and each open outage began after the measured time or was throttled.
+    /// A benchmark cut the drain short, and each open outage began after the measured time or was
+    /// throttled.
     is_cut_short: bool,
 }
 
@@ -80,49 +83,117 @@ struct Case<'a> {
     subjects: Vec<CheckSubject<'a>>,
 }
 
-/// The name of the case whose reasons mean that an application was not tested. Scorecards look it up.
+/// The name of the case whose reasons mean that an application was not tested. Scorecards look it
+/// up.
 pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
 }
 
-/// Whether the audit is all that a run with these reason codes lacks. Its other measurements can then be compared.
+/// Whether the audit is all that a run with these reason codes lacks. Its other measurements can
+/// then be compared.
 pub(crate) fn lacks_only_audit<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> bool {
     codes.len() > 0 && codes.all(|code| code == NOT_AUDITED.name)
 }
 
 fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
-    let Evidence { analysis, findings, workers, apps, flows, commands, .. } = *evidence;
+    let Evidence {
+        analysis,
+        findings,
+        workers,
+        apps,
+        flows,
+        commands,
+        ..
+    } = *evidence;
     let mut cases = Vec::new();
-    let mut add = |kind, name, subjects| cases.push(Case { kind, name, subjects });
-    add(Check::End, "the run came to its end".to_owned(), vec![CheckSubject::End]);
+    let mut add = |kind, name, subjects| {
+        cases.push(Case {
+            kind,
+            name,
+            subjects,
+        })
+    };
+    add(
+        Check::End,
+        "the run came to its end".to_owned(),
+        vec![CheckSubject::End],
+    );
     let processes = || apps.iter().filter(|app| app.is_process());
     let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
     // Nothing else was measured.
-    if analysis.ending.early().is_some_and(|(cause, _)| *cause == EndCause::AppStart) {
+    if analysis
+        .ending
+        .early()
+        .is_some_and(|(cause, _)| *cause == EndCause::AppStart)
+    {
         for app in processes().filter(|app| app.has_crashed()) {
-            add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]);
+            add(
+                Check::Recovery,
+                did_not_crash(app),
+                vec![CheckSubject::App(app)],
+            );
         }
         return cases;
     }
     if !workers.is_empty() {
-        add(Check::Trust, "every worker finished on time".to_owned(), workers.iter().map(CheckSubject::Worker).collect());
+        add(
+            Check::Trust,
+            "every worker finished on time".to_owned(),
+            workers.iter().map(CheckSubject::Worker).collect(),
+        );
     }
-    add(Check::Trust, "the figures can be trusted".to_owned(), vec![CheckSubject::Measurements]);
+    add(
+        Check::Trust,
+        "the figures can be trusted".to_owned(),
+        vec![CheckSubject::Measurements],
+    );
     for group in &findings.groups {
         let subject = CheckSubject::Producers(group, evidence.unrecovered(group));
-        add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![subject]);
+        add(
+            Check::Recovery,
+            format!("no hang in group `{}` but what the plan allows", group.name),
+            vec![subject],
+        );
     }
-    let groups = || analysis.consumer_groups().iter().filter(|group| !group.is_app);
+    let groups = || {
+        analysis
+            .consumer_groups()
+            .iter()
+            .filter(|group| !group.is_app)
+    };
     for group in groups() {
-        let failures = group.failures.iter().map(|failure| CheckSubject::Member(group, failure));
-        add(Check::Trust, format!("no member of `{}` failed", group.name), failures.collect());
-        add(Check::Recovery, format!("consumer group `{}` resumed", group.name), vec![CheckSubject::ConsumerGroup(group)]);
+        let failures = group
+            .failures
+            .iter()
+            .map(|failure| CheckSubject::Member(group, failure));
+        add(
+            Check::Trust,
+            format!("no member of `{}` failed", group.name),
+            failures.collect(),
+        );
+        add(
+            Check::Recovery,
+            format!("consumer group `{}` resumed", group.name),
+            vec![CheckSubject::ConsumerGroup(group)],
+        );
     }
     for app in processes() {
-        add(Check::Trust, app_setup_case(&app.name), vec![CheckSubject::AppSetup(app)]);
-        add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]);
+        add(
+            Check::Trust,
+            app_setup_case(&app.name),
+            vec![CheckSubject::AppSetup(app)],
+        );
+        add(
+            Check::Recovery,
+            did_not_crash(app),
+            vec![CheckSubject::App(app)],
+        );
         if !app.rules.is_empty() {
-            add(Check::Step, format!("every rule of `{}` fired", app.name), vec![CheckSubject::Rules(app)]);
+            add(
+                Check::Step,
+                format!("every rule of `{}` fired", app.name),
+                vec![CheckSubject::Rules(app)],
+            );
         }
     }
     for name in findings.clients() {
@@ -134,15 +205,27 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
         add(Check::Expect, case, vec![CheckSubject::Records(name)]);
     }
     if findings.audit.is_some() {
-        add(Check::Expect, "no corrupt record but what the plan allows".to_owned(), vec![CheckSubject::Audit]);
+        add(
+            Check::Expect,
+            "no corrupt record but what the plan allows".to_owned(),
+            vec![CheckSubject::Audit],
+        );
     }
     for flow in flows {
-        add(Check::Expect, format!("flow `{}` kept its guarantee", flow.name), vec![CheckSubject::Flow(flow)]);
+        add(
+            Check::Expect,
+            format!("flow `{}` kept its guarantee", flow.name),
+            vec![CheckSubject::Flow(flow)],
+        );
     }
     for command in commands {
         add(
             Check::Expect,
-            format!("{} `{}` succeeded", command.result.kind.label(), command.result.name),
+            format!(
+                "{} `{}` succeeded",
+                command.result.kind.label(),
+                command.result.name
+            ),
             vec![CheckSubject::Command(command)],
         );
     }
@@ -150,7 +233,11 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
         add(Check::Step, step_name(step), vec![CheckSubject::Step(step)]);
     }
     for (expectation, expected) in findings.expectations.iter().zip(&analysis.expected) {
-        add(Check::Expect, expectation.text.clone(), vec![CheckSubject::Expectation(expectation, expected)]);
+        add(
+            Check::Expect,
+            expectation.text.clone(),
+            vec![CheckSubject::Expectation(expectation, expected)],
+        );
     }
     cases
 }
@@ -171,19 +258,36 @@ impl CheckSubject<'_> {
 
     /// The position of the largest problem that an unmet expectation limits.
     fn limited_problem(self, evidence: &Evidence<'_>) -> Option<usize> {
-        let Self::Expectation(finding, expected) = self else { return None };
+        let Self::Expectation(finding, expected) = self else {
+            return None;
+        };
         if finding.met != Some(false) || !expected.is_upper_bound() {
             return None;
         }
         let is_limited = |problem: &Problem| {
-            let Some(metric) = problem.key.metric().filter(|metric| expected.is_on(*metric)) else { return false };
+            let Some(metric) = problem
+                .key
+                .metric()
+                .filter(|metric| expected.is_on(*metric))
+            else {
+                return false;
+            };
             match expected.group() {
                 Some(group) => problem.concerns(group),
-                None => problem.clients.iter().all(|client| evidence.is_in_total(metric, client)),
+                None => problem
+                    .clients
+                    .iter()
+                    .all(|client| evidence.is_in_total(metric, client)),
             }
         };
-        let limited = evidence.problems.iter().enumerate().filter(|(_, problem)| is_limited(problem));
-        limited.max_by_key(|(_, problem)| problem.proven_records()).map(|(position, _)| position)
+        let limited = evidence
+            .problems
+            .iter()
+            .enumerate()
+            .filter(|(_, problem)| is_limited(problem));
+        limited
+            .max_by_key(|(_, problem)| problem.proven_records())
+            .map(|(position, _)| position)
     }
 
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
@@ -193,13 +297,32 @@ impl CheckSubject<'_> {
             Self::Records(name) => Some(name),
             Self::ConsumerGroup(group) => Some(group.name.as_str()),
             Self::Flow(flow) => return flow.apps.clone(),
-            Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),
-            Self::Expectation(finding, expected) if expected.group().is_none() && finding.met == Some(false) => {
+            Self::Command(_) => {
+                return evidence
+                    .apps
+                    .iter()
+                    .filter(|app| app.is_process())
+                    .map(|app| app.name.clone())
+                    .collect();
+            }
+            Self::Expectation(finding, expected)
+                if expected.group().is_none() && finding.met == Some(false) =>
+            {
                 let measured = MetricSource::of(evidence.analysis, evidence.findings);
-                return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();
+                return evidence
+                    .apps
+                    .iter()
+                    .map(|app| app.name.clone())
+                    .filter(|name| expected.is_exceeded_by(name, &measured))
+                    .collect();
             }
             Self::Expectation(_, expected) => expected.group(),
-            Self::End | Self::Worker(_) | Self::Measurements | Self::Audit | Self::Member(..) | Self::Step(_) => None,
+            Self::End
+            | Self::Worker(_)
+            | Self::Measurements
+            | Self::Audit
+            | Self::Member(..)
+            | Self::Step(_) => None,
         };
         Vec::from_iter(one.map(str::to_owned))
     }
@@ -209,30 +332,61 @@ impl Case<'_> {
     fn reasons(&self, number: usize, evidence: &Evidence<'_>) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for subject in &self.subjects {
-            let is_about_damage = matches!(subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage());
+            let is_about_damage = matches!(
+                subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage()
+            );
             for &(name, class, rule) in CHECKS {
-                let class = if class == Class::NotMet && is_about_damage { Class::Damage(Damage::Expectation) } else { class };
+                let class = if class == Class::NotMet && is_about_damage {
+                    Class::Damage(Damage::Expectation)
+                } else {
+                    class
+                };
                 let mut found = Vec::new();
                 if let Rule::Problem(judge) = rule {
-                    for (position, problem) in evidence.problems.iter().enumerate().filter(|(_, problem)| subject.has(problem)) {
-                        found.extend(judge(evidence, problem).into_iter().map(|text| (text, Some(position))));
+                    for (position, problem) in evidence
+                        .problems
+                        .iter()
+                        .enumerate()
+                        .filter(|(_, problem)| subject.has(problem))
+                    {
+                        found.extend(
+                            judge(evidence, problem)
+                                .into_iter()
+                                .map(|text| (text, Some(position))),
+                        );
                     }
                 } else {
-                    found.extend(rule.apply(evidence, *subject).into_iter().map(|text| (text, subject.limited_problem(evidence))));
+                    found.extend(
+                        rule.apply(evidence, *subject)
+                            .into_iter()
+                            .map(|text| (text, subject.limited_problem(evidence))),
+                    );
                 }
                 for (text, problem) in found {
                     let code = ReasonCode { name, class };
                     let clients = subject.clients(evidence);
-                    reasons.push(Reason { code, text, clients, problem, check: self.name.clone(), cases: vec![number] });
+                    reasons.push(Reason {
+                        code,
+                        text,
+                        clients,
+                        problem,
+                        check: self.name.clone(),
+                        cases: vec![number],
+                    });
                 }
             }
         }
         reasons
     }
 
-    /// Whether it is the case of a client's records, and a flow or an expectation has found them harmed.
+    /// Whether it is the case of a client's records, and a flow or an expectation has found them
+    /// harmed.
     fn shares(&self, reason: &Reason, evidence: &Evidence<'_>) -> bool {
-        let ([CheckSubject::Records(client)], Some(position)) = (&self.subjects[..], reason.problem) else { return false };
+        let ([CheckSubject::Records(client)], Some(position)) =
+            (&self.subjects[..], reason.problem)
+        else {
+            return false;
+        };
         let problem = &evidence.problems[position];
         problem.records.is_some() && problem.concerns(client)
     }
@@ -248,12 +402,23 @@ impl Case<'_> {
             verdict = Verdict::Unknown;
             reasons.push(flow.summary.clone());
         }
-        CheckFinding { check: self.kind, for_ms: self.duration_ms(), name: self.name.clone(), verdict, reasons, problems: Vec::new() }
+        CheckFinding {
+            check: self.kind,
+            for_ms: self.duration_ms(),
+            name: self.name.clone(),
+            verdict,
+            reasons,
+            problems: Vec::new(),
+        }
     }
 
     fn duration_ms(&self) -> Option<i64> {
-        let [CheckSubject::Step(step)] = self.subjects[..] else { return None };
-        step.observed_us.max(step.acknowledged_us).map(|ended_us| millis(ended_us - step.requested_us))
+        let [CheckSubject::Step(step)] = self.subjects[..] else {
+            return None;
+        };
+        step.observed_us
+            .max(step.acknowledged_us)
+            .map(|ended_us| millis(ended_us - step.requested_us))
     }
 }
 
@@ -277,14 +442,27 @@ impl Reason {
     }
 }
 
-/// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
+/// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the
+/// first.
 fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
-    let doubts = Vec::from_iter(reasons.iter().filter(|reason| reason.code.class.invalidates()).cloned());
+    let doubts = Vec::from_iter(
+        reasons
+            .iter()
+            .filter(|reason| reason.code.class.invalidates())
+            .cloned(),
+    );
     reasons.order_by_key(|reason| {
-        let applies = |doubt: &&Reason| doubt.code.class.invalidates_run() || reason.clients.iter().any(|client| doubt.concerns(client));
-        reason.code.class.rank(&Vec::from_iter(doubts.iter().filter(applies).map(|doubt| doubt.code.class)))
+        let applies = |doubt: &&Reason| {
+            doubt.code.class.invalidates_run()
+                || reason.clients.iter().any(|client| doubt.concerns(client))
+        };
+        reason.code.class.rank(&Vec::from_iter(
+            doubts.iter().filter(applies).map(|doubt| doubt.code.class),
+        ))
     });
-    reasons.first().map_or(Verdict::Pass, |reason| reason.code.class.verdict())
+    reasons
+        .first()
+        .map_or(Verdict::Pass, |reason| reason.code.class.verdict())
 }
 
 pub(super) struct Ruling {
@@ -295,11 +473,17 @@ pub(super) struct Ruling {
 
 impl Ruling {
     fn of(mut reasons: Vec<Reason>) -> Self {
-        Self { verdict: apply_precedence(&mut reasons), reasons }
+        Self {
+            verdict: apply_precedence(&mut reasons),
+            reasons,
+        }
     }
 
     pub(super) fn codes_and_texts(&self) -> (Vec<ReasonCode>, Vec<String>) {
-        self.reasons.iter().map(|reason| (reason.code, reason.text.clone())).unzip()
+        self.reasons
+            .iter()
+            .map(|reason| (reason.code, reason.text.clone()))
+            .unzip()
     }
 }
 
@@ -323,24 +507,55 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
                 reason.cases.push(number);
             }
         }
-        checks.push(case.finding(all.iter().filter(|reason| reason.cases.contains(&number)).cloned().collect()));
+        checks.push(
+            case.finding(
+                all.iter()
+                    .filter(|reason| reason.cases.contains(&number))
+                    .cloned()
+                    .collect(),
+            ),
+        );
     }
-    let of_apps = evidence.apps.iter().map(|app| of_app(evidence, &app.name, &all)).collect();
-    Decision { of_run: Ruling::of(all), of_apps, checks }
+    let of_apps = evidence
+        .apps
+        .iter()
+        .map(|app| of_app(evidence, &app.name, &all))
+        .collect();
+    Decision {
+        of_run: Ruling::of(all),
+        of_apps,
+        checks,
+    }
 }
 
-/// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
-/// because it was not exposed to the whole plan.
+/// An application is measured on the wire, so a late generator does not affect it. It cannot pass
+/// if a step failed or the run ended early, because it was not exposed to the whole plan.
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Ruling {
-    let mut own = Ruling::of(all.iter().filter(|reason| reason.concerns(name)).cloned().collect());
-    let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
+    let mut own = Ruling::of(
+        all.iter()
+            .filter(|reason| reason.concerns(name))
+            .cloned()
+            .collect(),
+    );
+    let is_cut_short =
+        evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if let Some(why) = apps::not_exposed(evidence)
         && (own.verdict == Verdict::Pass || (is_cut_short && own.verdict != Verdict::Fail))
     {
         own.verdict = Verdict::Unknown;
         let text = format!("`{name}` was not exposed to the whole plan: {why}");
         let clients = vec![name.to_owned()];
-        own.reasons.insert(0, Reason { code: NOT_EXPOSED, text, clients, problem: None, check: String::new(), cases: Vec::new() });
+        own.reasons.insert(
+            0,
+            Reason {
+                code: NOT_EXPOSED,
+                text,
+                clients,
+                problem: None,
+                check: String::new(),
+                cases: Vec::new(),
+            },
+        );
     }
     own
 }

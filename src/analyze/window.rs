@@ -1,4 +1,5 @@
-//! Time windows of a run: warm-up, baseline, the time after it, and the interval attributed to each step.
+//! Time windows of a run: warm-up, baseline, the time after it, and the interval attributed to each
+//! step.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +9,8 @@ use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 use crate::record::step::{StepLedger, StepRecord};
 
-/// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
-/// independent of the run's length.
+/// Every group has reported a second once this many later seconds have been seen. Its details can
+/// then be discarded, which keeps memory independent of the run's length.
 pub(crate) const OPEN_SECONDS: usize = 600;
 
 /// A period of the load with separate latency metrics.
@@ -21,7 +22,8 @@ pub(crate) enum Window {
 }
 
 impl Window {
-    /// The window of a second. No step fires before the planned end of `steady`, so the planned length decides, regardless of event order.
+    /// The window of a second. No step fires before the planned end of `steady`, so the planned
+    /// length decides, regardless of event order.
     pub(crate) fn of(second: i64, steady_us: i64) -> Self {
         if second < 0 {
             Self::Warmup
@@ -33,7 +35,8 @@ impl Window {
     }
 }
 
-/// The interval attributed to a leaf step: from its request until the next disruptive step at the same or a higher level is requested.
+/// The interval attributed to a leaf step: from its request until the next disruptive step at the
+/// same or a higher level is requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StepWindow {
     pub(crate) step: StepNumber,
@@ -70,7 +73,9 @@ fn disturbs(step: &StepRecord) -> bool {
 }
 
 fn until(steps: &StepLedger, step: &StepRecord) -> i64 {
-    let next = steps.steps().find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
+    let next = steps
+        .steps()
+        .find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
     match (next, step.parent.and_then(|parent| steps.get(parent))) {
         (Some(next), _) => next.requested_us,
         (None, Some(parent)) => until(steps, parent),
@@ -86,7 +91,13 @@ mod tests {
     #[test]
     fn seconds_fall_into_windows_by_the_planned_length() {
         let steady_us = 2_500_000;
-        let table = [(-1, Window::Warmup), (0, Window::Baseline), (1, Window::Baseline), (2, Window::After), (9, Window::After)];
+        let table = [
+            (-1, Window::Warmup),
+            (0, Window::Baseline),
+            (1, Window::Baseline),
+            (2, Window::After),
+            (9, Window::After),
+        ];
         for (second, window) in table {
             assert_eq!(Window::of(second, steady_us), window, "{second}");
         }
@@ -103,7 +114,18 @@ mod tests {
             .child(6, None, None, "wait", "30s", 40_000)
             .child(7, None, None, "stop", "3", 70_000);
         let ledger = stream.replay(|_, _| {});
-        let windows: Vec<_> = step_windows(&ledger).iter().map(|w| (w.step.0, w.requested_us / 1000, w.until_us / 1000)).collect();
-        assert_eq!(windows, [(2, 10_000, 14_000), (3, 14_000, 30_000), (5, 30_000, 70_000), (7, 70_000, i64::MAX / 1000)]);
+        let windows: Vec<_> = step_windows(&ledger)
+            .iter()
+            .map(|w| (w.step.0, w.requested_us / 1000, w.until_us / 1000))
+            .collect();
+        assert_eq!(
+            windows,
+            [
+                (2, 10_000, 14_000),
+                (3, 14_000, 30_000),
+                (5, 30_000, 70_000),
+                (7, 70_000, i64::MAX / 1000)
+            ]
+        );
     }
 }

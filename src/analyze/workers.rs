@@ -57,7 +57,14 @@ impl Worker {
 pub(super) struct Workers(BTreeMap<u32, Worker>);
 
 impl Workers {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, event }: &TimedEvent) {
+    pub(super) fn fold(
+        &mut self,
+        TimedEvent {
+            time_us,
+            worker,
+            event,
+        }: &TimedEvent,
+    ) {
         match event {
             Event::Second(second) => {
                 if let Some(known) = self.0.get_mut(worker) {
@@ -69,8 +76,21 @@ impl Workers {
                 known.worker = *worker;
                 known.clock_error_us = event.clock_error_us;
                 match event.event.clone() {
-                    WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us } => {
-                        *known = Worker { name, producers, requesters, members, system_clock_offset_us, ..known.clone() };
+                    WorkerEvent::Started {
+                        name,
+                        producers,
+                        requesters,
+                        members,
+                        system_clock_offset_us,
+                    } => {
+                        *known = Worker {
+                            name,
+                            producers,
+                            requesters,
+                            members,
+                            system_clock_offset_us,
+                            ..known.clone()
+                        };
                     }
                     WorkerEvent::Finished => known.state = State::Finished,
                     WorkerEvent::Lost { reason } => {
@@ -84,13 +104,22 @@ impl Workers {
         }
     }
 
-    /// The first worker with incomplete results. If there is one, metrics across all clients are unknown.
+    /// The first worker with incomplete results. If there is one, metrics across all clients are
+    /// unknown.
     pub(super) fn incomplete(&self) -> Option<&Worker> {
-        self.0.values().find(|worker| worker.state != State::Finished)
+        self.0
+            .values()
+            .find(|worker| worker.state != State::Finished)
     }
 
     pub(super) fn findings(&self, generator: &Generator) -> Vec<Worker> {
-        self.0.values().map(|worker| Worker { usage: generator.usage_of(worker.worker), ..worker.clone() }).collect()
+        self.0
+            .values()
+            .map(|worker| Worker {
+                usage: generator.usage_of(worker.worker),
+                ..worker.clone()
+            })
+            .collect()
     }
 }
 
@@ -104,10 +133,25 @@ mod tests {
 
     /// Analyzes a run without faults whose only worker ends with `end`.
     fn analysed(end: WorkerEvent, clock_error_us: u64) -> Analysis {
-        let started = WorkerEvent::Started { name: "pod w".to_owned(), producers: 2, requesters: 0, members: 0, system_clock_offset_us: 0 };
-        let of_worker =
-            |event| TimedEvent { time_us: 4_200_000, worker: 1, event: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
-        let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
+        let started = WorkerEvent::Started {
+            name: "pod w".to_owned(),
+            producers: 2,
+            requesters: 0,
+            members: 0,
+            system_clock_offset_us: 0,
+        };
+        let of_worker = |event| TimedEvent {
+            time_us: 4_200_000,
+            worker: 1,
+            event: Event::Worker(Box::new(WorkerEnvelope {
+                event,
+                clock_error_us,
+            })),
+        };
+        let run = Sample::new(&[("g", 1)])
+            .expect("records.failed", "==", 0.0)
+            .load("g", -2, 20)
+            .generator(-2, 20, 1_000);
         let mut events = run.end(20_000).events;
         events.splice(1..1, [of_worker(started), of_worker(end)]);
         Analysis::of_sample(&Sample { events })
@@ -116,21 +160,56 @@ mod tests {
     #[test]
     fn a_lost_worker_is_named_and_no_expectation_counts_as_met() {
         let finished = analysed(WorkerEvent::Finished, 300).finish();
-        assert_eq!((finished.verdict, finished.expectations[0].met), (Verdict::Pass, Some(true)), "{:?}", finished.reasons);
-        let analysis = analysed(WorkerEvent::Lost { reason: "the pod was deleted".to_owned() }, 300);
+        assert_eq!(
+            (finished.verdict, finished.expectations[0].met),
+            (Verdict::Pass, Some(true)),
+            "{:?}",
+            finished.reasons
+        );
+        let analysis = analysed(
+            WorkerEvent::Lost {
+                reason: "the pod was deleted".to_owned(),
+            },
+            300,
+        );
         let lost = analysis.finish();
-        assert_eq!((lost.verdict, lost.expectations[0].met), (Verdict::Unknown, None));
-        let codes: Vec<&str> = analysis.findings().reason_codes.iter().map(|code| code.name).collect();
+        assert_eq!(
+            (lost.verdict, lost.expectations[0].met),
+            (Verdict::Unknown, None)
+        );
+        let codes: Vec<&str> = analysis
+            .findings()
+            .reason_codes
+            .iter()
+            .map(|code| code.name)
+            .collect();
         assert_eq!(codes, ["worker_lost", "expectation_not_measured"]);
-        assert!(lost.reasons[0].starts_with("worker 1 (pod w) was lost at 4.2 s: the pod was deleted"), "{:?}", lost.reasons);
+        assert!(
+            lost.reasons[0].starts_with("worker 1 (pod w) was lost at 4.2 s: the pod was deleted"),
+            "{:?}",
+            lost.reasons
+        );
     }
 
     #[test]
     fn a_clock_error_first_warns_and_then_invalidates_the_run() {
         let outcome = |error_us| {
             let findings = analysed(WorkerEvent::Finished, error_us).finish();
-            (findings.verdict, findings.warnings.iter().any(|warning| warning.contains("clock")))
+            (
+                findings.verdict,
+                findings
+                    .warnings
+                    .iter()
+                    .any(|warning| warning.contains("clock")),
+            )
         };
-        assert_eq!([50_000, 50_001, 500_001].map(outcome), [(Verdict::Pass, false), (Verdict::Pass, true), (Verdict::Unknown, true)]);
+        assert_eq!(
+            [50_000, 50_001, 500_001].map(outcome),
+            [
+                (Verdict::Pass, false),
+                (Verdict::Pass, true),
+                (Verdict::Unknown, true)
+            ]
+        );
     }
 }

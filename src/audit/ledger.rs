@@ -1,8 +1,8 @@
 //! Stores the outcome that clients reported for each record, by sequence number, until the audit.
 //!
-//! While a group runs, its recorder holds each producer's [`Outcomes`] per partition, and they move here when it ends. [`Ledger::admit`]
-//! bounds the total: records beyond the limit are only counted, and the audit reports them as unknown. Counts and latencies are in
-//! `engine::recorder`.
+//! While a group runs, its recorder holds each producer's [`Outcomes`] per partition, and they move
+//! here when it ends. [`Ledger::admit`] bounds the total: records beyond the limit are only
+//! counted, and the audit reports them as unknown. Counts and latencies are in `engine::recorder`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,8 @@ use super::service::ServiceReports;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
 use crate::load::seed::group_hash;
 
-/// Default limit on records whose outcomes are stored. Each takes up to 16 bits, about 400 MB in the worst case.
+/// Default limit on records whose outcomes are stored. Each takes up to 16 bits, about 400 MB in
+/// the worst case.
 pub const RECORDS_MAX: u64 = 200_000_000;
 
 /// Placeholder for records that failed or are waiting before a partition was assigned.
@@ -36,7 +37,8 @@ struct Unacknowledged {
     indeterminate: Sequences,
 }
 
-static NONE: std::sync::LazyLock<Unacknowledged> = std::sync::LazyLock::new(Unacknowledged::default);
+static NONE: std::sync::LazyLock<Unacknowledged> =
+    std::sync::LazyLock::new(Unacknowledged::default);
 
 impl Outcomes {
     /// Records that are definitely not in the log, according to the client.
@@ -46,7 +48,11 @@ impl Outcomes {
 
     /// Records that may be in the log.
     pub(crate) fn indeterminate(&self) -> &Sequences {
-        &self.unacknowledged.as_deref().unwrap_or(&NONE).indeterminate
+        &self
+            .unacknowledged
+            .as_deref()
+            .unwrap_or(&NONE)
+            .indeterminate
     }
 
     /// The set to which failed records are added.
@@ -108,7 +114,8 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Creates a ledger for at most `records_max` outcomes. 0 disables it: nothing is stored or counted as rejected.
+    /// Creates a ledger for at most `records_max` outcomes. 0 disables it: nothing is stored or
+    /// counted as rejected.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
         Self {
@@ -132,7 +139,8 @@ impl Ledger {
         if !self.is_kept() {
             return false;
         }
-        let fits = self.admitted.fetch_add(records, Ordering::Relaxed) + records <= self.records_max;
+        let fits =
+            self.admitted.fetch_add(records, Ordering::Relaxed) + records <= self.records_max;
         if !fits {
             self.refuse(records);
         }
@@ -157,10 +165,19 @@ impl Ledger {
         }
     }
 
-    /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
+    /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises
+    /// its records.
     pub(crate) fn add_unknown(&self, group: &str, producer: ProducerIndex) {
-        let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
-        self.producers.lock().entry((group.to_owned(), producer)).or_insert_with(unknown);
+        let unknown = || ProducerEntry {
+            group: group.to_owned(),
+            producer,
+            sent: 0,
+            pairs: Vec::new(),
+        };
+        self.producers
+            .lock()
+            .entry((group.to_owned(), producer))
+            .or_insert_with(unknown);
     }
 
     pub(crate) fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
@@ -170,7 +187,11 @@ impl Ledger {
     /// Moves all entries into a queryable index and leaves the ledger empty.
     pub(crate) fn take(&self) -> Index {
         let deleted = self.deleted.lock().clone();
-        Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(self.take_producers()) }
+        Index {
+            deleted,
+            claims: std::mem::take(&mut self.claims()),
+            ..Index::new(self.take_producers())
+        }
     }
 
     /// The audit inputs from consumer groups and transactional producers.
@@ -194,7 +215,8 @@ pub(crate) struct Index {
     by_author: HashMap<Author, usize>,
     /// For each partition: positions in `producers` and in that producer's `pairs`.
     by_partition: BTreeMap<TopicPartition, Vec<(usize, usize)>>,
-    /// The offset before which the plan deleted each partition's records. By topic id, because a recreated topic reuses offsets.
+    /// The offset before which the plan deleted each partition's records. By topic id, because a
+    /// recreated topic reuses offsets.
     pub(super) deleted: BTreeMap<(TopicId, PartitionIndex), i64>,
     pub(super) claims: Claims,
 }
@@ -206,8 +228,15 @@ impl Index {
             let position = index.producers.len();
             let author = (group_hash(&entry.group), entry.producer);
             for (pair_position, pair) in entry.pairs.iter().enumerate() {
-                let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
-                index.by_partition.entry(partition).or_default().push((position, pair_position));
+                let partition = TopicPartition {
+                    topic: pair.topic.clone(),
+                    partition: pair.partition,
+                };
+                index
+                    .by_partition
+                    .entry(partition)
+                    .or_default()
+                    .push((position, pair_position));
             }
             index.by_author.insert(author, position);
             index.producers.push(entry);
@@ -231,20 +260,37 @@ impl Index {
     }
 
     /// The position and outcomes of each producer that reported records on this partition.
-    pub(crate) fn on(&self, partition: &TopicPartition) -> impl Iterator<Item = (usize, &Outcomes)> {
-        let pairs = self.by_partition.get(partition).map_or(&[][..], Vec::as_slice);
-        pairs.iter().map(|(position, pair)| (*position, &self.producers[*position].pairs[*pair].outcomes))
+    pub(crate) fn on(
+        &self,
+        partition: &TopicPartition,
+    ) -> impl Iterator<Item = (usize, &Outcomes)> {
+        let pairs = self
+            .by_partition
+            .get(partition)
+            .map_or(&[][..], Vec::as_slice);
+        pairs
+            .iter()
+            .map(|(position, pair)| (*position, &self.producers[*position].pairs[*pair].outcomes))
     }
 
     /// The outcomes of a producer's records for `topic` that were never assigned a partition.
-    pub(crate) fn without_partition(&self, position: usize, topic: &TopicName) -> Option<&Outcomes> {
-        let pair = self.producers[position].pairs.iter().find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
+    pub(crate) fn without_partition(
+        &self,
+        position: usize,
+        topic: &TopicName,
+    ) -> Option<&Outcomes> {
+        let pair = self.producers[position]
+            .pairs
+            .iter()
+            .find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
         Some(&pair.outcomes)
     }
 
     /// Partitions with outcomes, excluding the placeholder for unassigned records.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.by_partition.keys().filter(|partition| partition.partition != NO_PARTITION)
+        self.by_partition
+            .keys()
+            .filter(|partition| partition.partition != NO_PARTITION)
     }
 }
 
@@ -253,9 +299,21 @@ mod tests {
     use super::*;
 
     fn entry(group: &str, producer: u32, acknowledged: &[u32]) -> ProducerEntry {
-        let outcomes = Outcomes { acknowledged: acknowledged.iter().copied().collect(), ..Outcomes::default() };
-        let pairs = vec![PairOutcomes { topic: "orders".into(), partition: PartitionIndex(2), outcomes }];
-        ProducerEntry { group: group.to_owned(), producer: ProducerIndex(producer), sent: 5, pairs }
+        let outcomes = Outcomes {
+            acknowledged: acknowledged.iter().copied().collect(),
+            ..Outcomes::default()
+        };
+        let pairs = vec![PairOutcomes {
+            topic: "orders".into(),
+            partition: PartitionIndex(2),
+            outcomes,
+        }];
+        ProducerEntry {
+            group: group.to_owned(),
+            producer: ProducerIndex(producer),
+            sent: 5,
+            pairs,
+        }
     }
 
     #[test]
@@ -263,7 +321,10 @@ mod tests {
         let ledger = Ledger::new(10);
         assert!(ledger.admit(7));
         assert!(!ledger.admit(4));
-        assert!(!ledger.admit(3), "what was refused once does not make room for others");
+        assert!(
+            !ledger.admit(3),
+            "what was refused once does not make room for others"
+        );
         assert_eq!(ledger.refused(), 7);
     }
 
@@ -282,12 +343,23 @@ mod tests {
         ledger.enter(entry("steady", 1, &[3]));
         ledger.enter(entry("burst", 0, &[4]));
         let index = ledger.take();
-        let position = index.place_of((group_hash("steady"), ProducerIndex(1))).unwrap();
+        let position = index
+            .place_of((group_hash("steady"), ProducerIndex(1)))
+            .unwrap();
         assert_eq!(index.producer(position).group, "steady");
-        assert_eq!(index.place_of((group_hash("other"), ProducerIndex(1))), None);
-        let partition = TopicPartition { topic: "orders".into(), partition: PartitionIndex(2) };
+        assert_eq!(
+            index.place_of((group_hash("other"), ProducerIndex(1))),
+            None
+        );
+        let partition = TopicPartition {
+            topic: "orders".into(),
+            partition: PartitionIndex(2),
+        };
         assert_eq!(index.partitions().collect::<Vec<_>>(), [&partition]);
-        let counts: Vec<u64> = index.on(&partition).map(|(_, outcomes)| outcomes.acknowledged.len()).collect();
+        let counts: Vec<u64> = index
+            .on(&partition)
+            .map(|(_, outcomes)| outcomes.acknowledged.len())
+            .collect();
         assert_eq!(counts, [1, 2, 1]);
     }
 }

@@ -1,7 +1,8 @@
 //! Locates where in a log the missing records should have been. No I/O.
 //!
-//! Every batch carries its leader epoch. If an acknowledged record was truncated because the new leader did not have it, the producer's
-//! records before the gap are from one epoch and those after it from a later one.
+//! Every batch carries its leader epoch. If an acknowledged record was truncated because the new
+//! leader did not have it, the producer's records before the gap are from one epoch and those after
+//! it from a later one.
 
 use crate::ids::LeaderEpoch;
 use crate::record::audit::{AuditPartition, LostPlace, LostRecords};
@@ -35,7 +36,11 @@ pub(super) struct EpochSpans(Vec<EpochSpan>);
 impl EpochSpans {
     pub(super) fn add(&mut self, epoch: LeaderEpoch, record: FoundRecord) {
         let is_full = self.0.len() >= EPOCHS_MAX;
-        match self.0.last_mut().filter(|last| last.epoch == epoch || is_full) {
+        match self
+            .0
+            .last_mut()
+            .filter(|last| last.epoch == epoch || is_full)
+        {
             Some(last) => {
                 last.covers_later |= last.epoch != epoch;
                 if record.sequence < last.first.sequence {
@@ -45,12 +50,20 @@ impl EpochSpans {
                     last.last = record;
                 }
             }
-            None => self.0.push(EpochSpan { epoch, first: record, last: record, covers_later: false }),
+            None => self.0.push(EpochSpan {
+                epoch,
+                first: record,
+                last: record,
+                covers_later: false,
+            }),
         }
     }
 
     fn before(&self, sequence: u32) -> Option<&EpochSpan> {
-        self.0.iter().rev().find(|span| span.first.sequence < sequence)
+        self.0
+            .iter()
+            .rev()
+            .find(|span| span.first.sequence < sequence)
     }
 
     fn following(&self, sequence: u32) -> Option<&EpochSpan> {
@@ -58,7 +71,8 @@ impl EpochSpans {
     }
 }
 
-/// Groups a producer's lost records into ranges that contain no surviving acknowledged record of this partition.
+/// Groups a producer's lost records into ranges that contain no surviving acknowledged record of
+/// this partition.
 pub(super) fn lost_ranges<'a>(
     producer: &'a ProducerEntry,
     missing: &'a Sequences,
@@ -71,7 +85,9 @@ pub(super) fn lost_ranges<'a>(
         let (first, mut last) = ranges.next()?.into_inner();
         let mut records = u64::from(last - first) + 1;
         // Sequence numbers on one partition have gaps where records went to other partitions.
-        while let Some(next) = ranges.next_if(|next| outcomes.acknowledged.count_between(last, *next.start()) == 0) {
+        while let Some(next) =
+            ranges.next_if(|next| outcomes.acknowledged.count_between(last, *next.start()) == 0)
+        {
             records += u64::from(next.end() - next.start()) + 1;
             last = *next.end();
         }
@@ -79,30 +95,60 @@ pub(super) fn lost_ranges<'a>(
     })
 }
 
-fn lost_range(producer: &ProducerEntry, first: u32, last: u32, records: u64, found: &EpochSpans, log: &AuditPartition) -> LostRecords {
+fn lost_range(
+    producer: &ProducerEntry,
+    first: u32,
+    last: u32,
+    records: u64,
+    found: &EpochSpans,
+    log: &AuditPartition,
+) -> LostRecords {
     let before = found.before(first);
     let following = found.following(last);
     let next_epoch = |after: LeaderEpoch| log.epochs.iter().find(|start| start.epoch > after);
-    let change = |epoch_before: Option<LeaderEpoch>, at: &crate::record::audit::EpochStart| LostPlace::LeaderChange {
-        epoch_before,
-        epoch: at.epoch,
-        start_offset: at.start_offset,
+    let change = |epoch_before: Option<LeaderEpoch>, at: &crate::record::audit::EpochStart| {
+        LostPlace::LeaderChange {
+            epoch_before,
+            epoch: at.epoch,
+            start_offset: at.start_offset,
+        }
     };
     // The start offsets of epochs beyond the limit are unknown.
-    let last_stored = log.epochs.last().map(|start| start.epoch).filter(|_| log.epochs.len() >= EPOCHS_MAX);
+    let last_stored = log
+        .epochs
+        .last()
+        .map(|start| start.epoch)
+        .filter(|_| log.epochs.len() >= EPOCHS_MAX);
     let place = match (before, following) {
-        (Some(before), Some(following)) if before.epoch >= following.epoch && !before.covers_later => {
-            LostPlace::WithinEpoch { epoch: before.epoch }
+        (Some(before), Some(following))
+            if before.epoch >= following.epoch && !before.covers_later =>
+        {
+            LostPlace::WithinEpoch {
+                epoch: before.epoch,
+            }
         }
-        (Some(before), _) if before.covers_later || last_stored.is_some_and(|last| before.epoch >= last) => {
-            LostPlace::SinceEpoch { epoch: before.epoch }
+        (Some(before), _)
+            if before.covers_later || last_stored.is_some_and(|last| before.epoch >= last) =>
+        {
+            LostPlace::SinceEpoch {
+                epoch: before.epoch,
+            }
         }
         (Some(before), _) => match next_epoch(before.epoch) {
             Some(next) => change(Some(before.epoch), next),
-            None => LostPlace::AtEnd { epoch: before.epoch, end_offset: log.end_offset },
+            None => LostPlace::AtEnd {
+                epoch: before.epoch,
+                end_offset: log.end_offset,
+            },
         },
-        (None, _) if log.log_start_offset > 0 => LostPlace::BeforeStart { log_start_offset: log.log_start_offset },
-        (None, Some(following)) => match log.epochs.iter().find(|start| start.epoch == following.epoch) {
+        (None, _) if log.log_start_offset > 0 => LostPlace::BeforeStart {
+            log_start_offset: log.log_start_offset,
+        },
+        (None, Some(following)) => match log
+            .epochs
+            .iter()
+            .find(|start| start.epoch == following.epoch)
+        {
             Some(start) if start.epoch.0 > 0 => change(None, start),
             Some(_) => LostPlace::Nowhere,
             None => last_stored.map_or(LostPlace::Nowhere, |epoch| LostPlace::SinceEpoch { epoch }),
@@ -124,12 +170,21 @@ fn lost_range(producer: &ProducerEntry, first: u32, last: u32, records: u64, fou
 }
 
 impl EpochSpan {
-    /// Due time of the last record if it precedes `sequence`, otherwise of the first, which is the nearest one known.
+    /// Due time of the last record if it precedes `sequence`, otherwise of the first, which is the
+    /// nearest one known.
     fn last_below(&self, sequence: u32) -> Option<i64> {
-        if self.last.sequence < sequence { self.last.due_us } else { self.first.due_us }
+        if self.last.sequence < sequence {
+            self.last.due_us
+        } else {
+            self.first.due_us
+        }
     }
 
     fn first_above(&self, sequence: u32) -> Option<i64> {
-        if self.first.sequence > sequence { self.first.due_us } else { self.last.due_us }
+        if self.first.sequence > sequence {
+            self.first.due_us
+        } else {
+            self.last.due_us
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! Verifies after the run that the topics hold the records that were acknowledged to clients, record by record.
+//! Verifies after the run that the topics hold the records that were acknowledged to clients,
+//! record by record.
 //!
 //! ```text
 //! engine: outcomes --> ledger --+
@@ -6,11 +7,13 @@
 //! kafka::fetch: batches --------+
 //! ```
 //!
-//! A client's final outcome for each record (acknowledged, failed or indeterminate) goes to the [`Ledger`], by producer, partition and
-//! sequence number. After the load, [`reader`] reads every partition to its end, and [`check`] compares it with the ledger. Sequence
-//! numbers are stored as [`Sequences`], so that 10^8 records fit in memory.
+//! A client's final outcome for each record (acknowledged, failed or indeterminate) goes to the
+//! [`Ledger`], by producer, partition and sequence number. After the load, [`reader`] reads every
+//! partition to its end, and [`check`] compares it with the ledger. Sequence numbers are stored as
+//! [`Sequences`], so that 10^8 records fit in memory.
 //!
-//! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format, and `analyze` explains lost records.
+//! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format,
+//! and `analyze` explains lost records.
 
 pub(crate) mod apps;
 pub(crate) mod check;

@@ -1,6 +1,7 @@
 //! Compressed sets of record sequence numbers (Roaring bitmaps).
 //!
-//! A number takes at most 16 bits, however a producer's records are spread over partitions, and consecutive numbers take almost nothing.
+//! A number takes at most 16 bits, however a producer's records are spread over partitions, and
+//! consecutive numbers take almost nothing.
 
 use std::borrow::Cow;
 use std::io;
@@ -18,16 +19,23 @@ const INLINE_MAX: usize = 5;
 #[derive(Clone, Debug)]
 pub(crate) struct Sequences(Storage);
 
-/// A bitmap allocates about 150 bytes for its first number, and most producer-partition pairs of a large fleet get only a few.
+/// A bitmap allocates about 150 bytes for its first number, and most producer-partition pairs of a
+/// large fleet get only a few.
 #[derive(Clone, Debug)]
 enum Storage {
-    Inline { numbers: [u32; INLINE_MAX], count: u8 },
+    Inline {
+        numbers: [u32; INLINE_MAX],
+        count: u8,
+    },
     Bitmap(Box<RoaringBitmap>),
 }
 
 impl Default for Sequences {
     fn default() -> Self {
-        Self(Storage::Inline { numbers: [0; INLINE_MAX], count: 0 })
+        Self(Storage::Inline {
+            numbers: [0; INLINE_MAX],
+            count: 0,
+        })
     }
 }
 
@@ -39,12 +47,18 @@ impl PartialEq for Sequences {
 
 impl Sequences {
     fn of_bitmap(bitmap: RoaringBitmap) -> Self {
-        if bitmap.len() <= INLINE_MAX as u64 { bitmap.iter().collect() } else { Self(Storage::Bitmap(Box::new(bitmap))) }
+        if bitmap.len() <= INLINE_MAX as u64 {
+            bitmap.iter().collect()
+        } else {
+            Self(Storage::Bitmap(Box::new(bitmap)))
+        }
     }
 
     fn bitmap(&self) -> Cow<'_, RoaringBitmap> {
         match &self.0 {
-            Storage::Inline { numbers, count } => Cow::Owned(numbers[..usize::from(*count)].iter().collect()),
+            Storage::Inline { numbers, count } => {
+                Cow::Owned(numbers[..usize::from(*count)].iter().collect())
+            }
             Storage::Bitmap(bitmap) => Cow::Borrowed(bitmap),
         }
     }
@@ -63,7 +77,11 @@ impl Sequences {
     /// Inserts a number. Returns `false` if it was already present.
     pub(crate) fn insert(&mut self, number: u32) -> bool {
         match &mut self.0 {
-            Storage::Inline { numbers, count } if numbers[..usize::from(*count)].contains(&number) => false,
+            Storage::Inline { numbers, count }
+                if numbers[..usize::from(*count)].contains(&number) =>
+            {
+                false
+            }
             Storage::Inline { numbers, count } if usize::from(*count) < INLINE_MAX => {
                 numbers[usize::from(*count)] = number;
                 *count += 1;
@@ -136,7 +154,8 @@ impl Sequences {
 
     /// Counts the numbers strictly between `after` and `before`.
     pub(crate) fn count_between(&self, after: u32, before: u32) -> u64 {
-        self.bitmap().range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
+        self.bitmap()
+            .range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
     }
 
     /// Roaring's portable format in Base64. An empty set is an empty string.
@@ -149,7 +168,11 @@ impl Sequences {
 
     pub(crate) fn decode(text: &str) -> io::Result<Self> {
         let bytes = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
-        if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self::of_bitmap) }
+        if bytes.is_empty() {
+            Ok(Self::default())
+        } else {
+            RoaringBitmap::deserialize_from(&bytes[..]).map(Self::of_bitmap)
+        }
     }
 
     /// The numbers as ascending ranges.
@@ -188,7 +211,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn small_sets_behave_the_same_on_both_sides_of_the_inline_limit(numbers in prop::collection::vec(0_u32..12, 0..20)) {
+        fn small_sets_behave_the_same_on_both_sides_of_the_inline_limit(
+            numbers in prop::collection::vec(0_u32..12, 0..20)
+        ) {
             let mut set = Sequences::default();
             let mut plain = BTreeSet::new();
             for number in numbers {
@@ -206,15 +231,29 @@ mod tests {
             runs in prop::collection::vec((0_u32..200_000, 1_u32..300), 0..40),
             others in prop::collection::vec((0_u32..200_000, 1_u32..300), 0..40),
         ) {
-            let numbers = |runs: &[(u32, u32)]| runs.iter().flat_map(|(from, count)| *from..from + count).collect::<Vec<_>>();
+            let numbers = |runs: &[(u32, u32)]| {
+                runs.iter()
+                    .flat_map(|(from, count)| *from..from + count)
+                    .collect::<Vec<_>>()
+            };
             let (left, right) = (numbers(&runs), numbers(&others));
-            let (set, other): (Sequences, Sequences) = (left.iter().copied().collect(), right.iter().copied().collect());
-            let (left, right): (BTreeSet<u32>, BTreeSet<u32>) = (left.into_iter().collect(), right.into_iter().collect());
+            let (set, other): (Sequences, Sequences) = (
+                left.iter().copied().collect(),
+                right.iter().copied().collect(),
+            );
+            let (left, right): (BTreeSet<u32>, BTreeSet<u32>) =
+                (left.into_iter().collect(), right.into_iter().collect());
             prop_assert_eq!(set.len(), left.len() as u64);
             prop_assert_eq!(set.ranges().collect::<Vec<_>>(), ranges(&left));
-            prop_assert_eq!(set.count_in(&other), left.intersection(&right).count() as u64);
+            prop_assert_eq!(
+                set.count_in(&other),
+                left.intersection(&right).count() as u64
+            );
             let rest: BTreeSet<u32> = left.difference(&right).copied().collect();
-            prop_assert_eq!(set.without(&other).ranges().collect::<Vec<_>>(), ranges(&rest));
+            prop_assert_eq!(
+                set.without(&other).ranges().collect::<Vec<_>>(),
+                ranges(&rest)
+            );
         }
     }
 

@@ -1,5 +1,5 @@
-//! Tracks whether producers are currently being served. Each group reports once a second, and `wait` for `clients-recovered` reads the
-//! reports.
+//! Tracks whether producers are currently being served. Each group reports once a second, and
+//! `wait` for `clients-recovered` reads the reports.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ pub(crate) struct GroupService {
     /// Outside its `active` interval.
     pub(crate) is_idle: bool,
     pub(crate) stalled_pairs: u64,
-    /// Records that were sent before the previous report and have no outcome. Every engine provides this.
+    /// Records that were sent before the previous report and have no outcome. Every engine provides
+    /// this.
     pub(crate) overdue: u64,
     /// Some records were sent between this moment and the previous report.
     pub(crate) sent_after: Option<Moment>,
@@ -40,7 +41,10 @@ impl ServiceReports {
 
     /// This process's own report.
     pub(crate) fn of(&self, group: &str) -> GroupService {
-        self.reports().get(&(group.to_owned(), 0)).copied().unwrap_or_default()
+        self.reports()
+            .get(&(group.to_owned(), 0))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Drops a lost worker's reports, so that they do not block a wait.
@@ -52,30 +56,53 @@ impl ServiceReports {
         self.reports().values().any(|group| group.overdue > 0)
     }
 
-    /// Whether each of these applications has reported no stall after `since`. An idle one has none.
+    /// Whether each of these applications has reported no stall after `since`. An idle one has
+    /// none.
     pub(crate) fn unstalled_since(&self, since: Moment, apps: &[String]) -> Result<String, String> {
         let problem = |name: &String| match self.of(name) {
-            GroupService { at, .. } if at < Some(since) => Some(format!("`{name}` has not reported")),
-            GroupService { stalled_pairs: 1.., .. } => Some(format!("`{name}` is stalled")),
+            GroupService { at, .. } if at < Some(since) => {
+                Some(format!("`{name}` has not reported"))
+            }
+            GroupService {
+                stalled_pairs: 1.., ..
+            } => Some(format!("`{name}` is stalled")),
             _ => None,
         };
         let problems: Vec<String> = apps.iter().filter_map(problem).collect();
-        if problems.is_empty() { Ok("no application is stalled".to_owned()) } else { Err(problems.join("; ")) }
+        if problems.is_empty() {
+            Ok("no application is stalled".to_owned())
+        } else {
+            Err(problems.join("; "))
+        }
     }
 
-    /// `Ok` lists the served groups if every active group is served, judged by records sent after `since`. `Err` lists the others with
-    /// reasons.
+    /// `Ok` lists the served groups if every active group is served, judged by records sent after
+    /// `since`. `Err` lists the others with reasons.
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let mut served = Vec::new();
         let mut unserved = Vec::new();
         for ((name, worker), group) in self.reports().iter() {
-            let location = if *worker == 0 { String::new() } else { format!(" on worker {worker}") };
+            let location = if *worker == 0 {
+                String::new()
+            } else {
+                format!(" on worker {worker}")
+            };
             let mut reject = |why: &str| unserved.push(format!("group `{name}`{location} {why}"));
             match *group {
                 GroupService { at, .. } if at < Some(since) => reject("has not reported"),
-                GroupService { stalled_pairs: n @ 1.., is_idle: false, .. } => reject(&format!("has {n} stalled producer-partition pairs")),
-                GroupService { overdue: n @ 1.., .. } => reject(&format!("has {n} records without a response")),
-                GroupService { sent_after, stalled_pairs: 0, .. } if sent_after >= Some(since) => served.push(format!("`{name}`")),
+                GroupService {
+                    stalled_pairs: n @ 1..,
+                    is_idle: false,
+                    ..
+                } => reject(&format!("has {n} stalled producer-partition pairs")),
+                GroupService {
+                    overdue: n @ 1.., ..
+                } => reject(&format!("has {n} records without a response")),
+                GroupService {
+                    sent_after,
+                    stalled_pairs: 0,
+                    ..
+                } if sent_after >= Some(since) => served.push(format!("`{name}`")),
                 GroupService { is_idle: true, .. } => {}
                 _ => reject("has no result for a record sent during the wait"),
             }
@@ -84,7 +111,11 @@ impl ServiceReports {
         if served.is_empty() && unserved.is_empty() {
             return Err("no producer group is sending".to_owned());
         }
-        if unserved.is_empty() { Ok(format!("no stall in {}", served.join(", "))) } else { Err(unserved.join("; ")) }
+        if unserved.is_empty() {
+            Ok(format!("no stall in {}", served.join(", ")))
+        } else {
+            Err(unserved.join("; "))
+        }
     }
 }
 
@@ -96,13 +127,26 @@ mod tests {
     fn a_stalled_feeder_does_not_keep_applications_from_counting_as_recovered() {
         let service = ServiceReports::default();
         let apps = ["billing".to_owned()];
-        let report = |at, stalled_pairs| GroupService { at: Some(Moment(at)), stalled_pairs, ..GroupService::default() };
+        let report = |at, stalled_pairs| GroupService {
+            at: Some(Moment(at)),
+            stalled_pairs,
+            ..GroupService::default()
+        };
         service.report("feed", report(5, 3));
         service.report("billing", report(1, 0));
-        assert_eq!(service.unstalled_since(Moment(2), &apps).unwrap_err(), "`billing` has not reported");
+        assert_eq!(
+            service.unstalled_since(Moment(2), &apps).unwrap_err(),
+            "`billing` has not reported"
+        );
         service.report("billing", report(5, 1));
-        assert_eq!(service.unstalled_since(Moment(2), &apps).unwrap_err(), "`billing` is stalled");
+        assert_eq!(
+            service.unstalled_since(Moment(2), &apps).unwrap_err(),
+            "`billing` is stalled"
+        );
         service.report("billing", report(6, 0));
-        assert!(service.unstalled_since(Moment(2), &apps).is_ok() && service.served_since(Moment(2)).is_err());
+        assert!(
+            service.unstalled_since(Moment(2), &apps).is_ok()
+                && service.served_since(Moment(2)).is_err()
+        );
     }
 }

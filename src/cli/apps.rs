@@ -16,7 +16,8 @@ pub(super) struct AppArgs {
     pub(super) allow_exec: bool,
     #[command(flatten)]
     described: CommandArgs,
-    /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
+    /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its
+    /// arguments is replaced
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
@@ -26,7 +27,14 @@ pub(super) fn topic_name(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn planned_brokers(written: &toml::Table) -> usize {
-    let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
+    let size = |key| {
+        written
+            .get("cluster")?
+            .get(key)?
+            .as_integer()?
+            .try_into()
+            .ok()
+    };
     size("brokers").or_else(|| size("nodes")).unwrap_or(3)
 }
 
@@ -35,28 +43,42 @@ impl AppArgs {
     pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> Result<String, PlanError> {
         let mut text = plan::text_of(path)?;
         if !self.command.is_empty() {
-            text = extendable(&text, "apps") + &command_app(&self.command) + &self.described.keys(None);
+            text = extendable(&text, "apps")
+                + &command_app(&self.command)
+                + &self.described.keys(None);
         }
         if !self.topics.is_empty() {
             let written: toml::Table = text.parse().unwrap_or_default();
             let mut known = declared_topics(&written);
             let brokers = brokers.unwrap_or_else(|| planned_brokers(&written));
             text = extendable(&text, "topic");
-            text.extend(self.topics.iter().filter(|topic| known.insert(topic.as_str())).map(|topic| command_topic(topic, brokers)));
+            text.extend(
+                self.topics
+                    .iter()
+                    .filter(|topic| known.insert(topic.as_str()))
+                    .map(|topic| command_topic(topic, brokers)),
+            );
         }
         Ok(text)
     }
 
-    /// Whether the plan's only program is the command that the user typed. That needs no permission, unlike a command in a file.
+    /// Whether the plan's only program is the command that the user typed. That needs no
+    /// permission, unlike a command in a file.
     pub(super) fn is_only_program(&self, plan: &Scenario) -> bool {
-        !self.command.is_empty() && plan.apps.len() == 1 && plan.cluster.own_image().is_none() && plan.other_program().is_none()
+        !self.command.is_empty()
+            && plan.apps.len() == 1
+            && plan.cluster.own_image().is_none()
+            && plan.other_program().is_none()
     }
 
     /// The first option that needs a plan, if any is given.
     pub(super) fn addition(&self) -> Option<&'static str> {
-        [("--create-topic", &self.topics), ("a command after --", &self.command)]
-            .into_iter()
-            .find(|(_, given)| !given.is_empty())
-            .map(|(name, _)| name)
+        [
+            ("--create-topic", &self.topics),
+            ("a command after --", &self.command),
+        ]
+        .into_iter()
+        .find(|(_, given)| !given.is_empty())
+        .map(|(name, _)| name)
     }
 }

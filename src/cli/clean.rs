@@ -1,4 +1,5 @@
-//! `chaos clean`: removes the clusters and temporary files of killed runs, or restores an existing cluster.
+//! `chaos clean`: removes the clusters and temporary files of killed runs, or restores an existing
+//! cluster.
 //!
 //! It touches only what a run has created.
 
@@ -24,9 +25,12 @@ Examples:
   chaos clean --bootstrap 10.0.0.1:9093 --command-config client.properties
   chaos clean --bootstrap 10.0.0.1:9092 --run 1a2b3c4d --dry-run
 
-By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by `--keep` or
-`chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.
-With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their topics and groups.
+By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by \
+                        `--keep` or
+`chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running \
+                        `chaos` is never removed.
+With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their \
+                        topics and groups.
 In either case, removes the temporary files of killed runs.")]
 pub(super) struct CleanArgs {
     /// Also remove kept clusters and whatever belongs to a process that cannot be checked
@@ -51,7 +55,11 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         existing::clean(
             &endpoint,
             &existing::journal_directory()?,
-            CleanScope { all: args.all, run: selected, dry_run: args.dry_run },
+            CleanScope {
+                all: args.all,
+                run: selected,
+                dry_run: args.dry_run,
+            },
             &mut report,
         )
         .await?;
@@ -65,7 +73,10 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
     }
     let found = containers(selected).await;
     // The files can hold passwords, so they are removed even without a container engine.
-    let owner = found.as_ref().ok().and_then(|(_, runs)| runs.values().find_map(RunObjects::owner));
+    let owner = found
+        .as_ref()
+        .ok()
+        .and_then(|(_, runs)| runs.values().find_map(RunObjects::owner));
     let files = remove_files(args, owner.as_ref(), out);
     let (daemon, runs) = found?;
     if runs.is_empty() && matches!(files, Ok(0)) {
@@ -78,7 +89,10 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         if !fate.is_swept(args.all || selected.is_some()) {
             writeln!(out, "{run}: {status}; skipped")?;
         } else if args.dry_run {
-            let found = remove::Removed { containers: objects.containers.len(), networks: objects.networks.len() };
+            let found = remove::Removed {
+                containers: objects.containers.len(),
+                networks: objects.networks.len(),
+            };
             writeln!(out, "{run}: {status}; would remove {}", found.words())?;
         } else {
             match remove::run(&daemon, &run).await {
@@ -91,28 +105,55 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         }
     }
     // All removals were attempted. Report the first error.
-    failed.into_iter().next().map_or(files.map(|_| Exit::Success), |error| Err(error.into()))
+    failed
+        .into_iter()
+        .next()
+        .map_or(files.map(|_| Exit::Success), |error| Err(error.into()))
 }
 
-async fn containers(selected: Option<&str>) -> Result<(Daemon, BTreeMap<String, RunObjects>), ClusterError> {
+async fn containers(
+    selected: Option<&str>,
+) -> Result<(Daemon, BTreeMap<String, RunObjects>), ClusterError> {
     let daemon = Daemon::connect().await?;
     let mut runs = inventory::all(&daemon).await?;
     // The Compose projects of a run's applications have labels of their own.
-    runs.retain(|run, _| selected.is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app"))));
+    runs.retain(|run, _| {
+        selected
+            .is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app")))
+    });
     Ok((daemon, runs))
 }
 
-/// Returns the number of directories, or the first error once all removals were attempted. `owner` has created the containers of `--run`.
-fn remove_files(args: &CleanArgs, owner: Option<&Owner>, out: &mut dyn Write) -> anyhow::Result<usize> {
+/// Returns the number of directories, or the first error once all removals were attempted. `owner`
+/// has created the containers of `--run`.
+fn remove_files(
+    args: &CleanArgs,
+    owner: Option<&Owner>,
+    out: &mut dyn Write,
+) -> anyhow::Result<usize> {
     let mut leftovers = Leftover::all();
     if let Some(run) = &args.run {
         Leftover::retain_of_run(&mut leftovers, run.as_str(), owner);
     }
     let mut outcome = Ok(leftovers.len());
     for leftover in leftovers {
-        let of_run = if leftover.run.is_empty() { String::new() } else { format!("{}: ", leftover.run) };
-        let done = if args.dry_run { Ok("would remove") } else { leftover.remove().map(|()| "removed") };
-        let reported = done.and_then(|done| writeln!(out, "{of_run}{done} the temporary files in {}", leftover.path.display()));
+        let of_run = if leftover.run.is_empty() {
+            String::new()
+        } else {
+            format!("{}: ", leftover.run)
+        };
+        let done = if args.dry_run {
+            Ok("would remove")
+        } else {
+            leftover.remove().map(|()| "removed")
+        };
+        let reported = done.and_then(|done| {
+            writeln!(
+                out,
+                "{of_run}{done} the temporary files in {}",
+                leftover.path.display()
+            )
+        });
         outcome = outcome.and_then(|count| reported.map(|()| count));
     }
     Ok(outcome?)

@@ -1,4 +1,5 @@
-//! `chaos cluster up|down|status`: clusters that outlive the command, for manual experiments and `chaos run --reuse`.
+//! `chaos cluster up|down|status`: clusters that outlive the command, for manual experiments and
+//! `chaos run --reuse`.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -63,7 +64,8 @@ enum Command {
 Examples:
   chaos cluster up --nodes 3
   chaos cluster up --kafka 3.9.2 --brokers 3 --controllers 1
-  chaos cluster up rolling-restart                   the plan's cluster, for `chaos run PLAN --reuse`")]
+  chaos cluster up rolling-restart                   the plan's cluster, for `chaos run PLAN \
+                        --reuse`")]
 struct UpArgs {
     /// Start the cluster defined in this plan
     #[arg(value_name = "PLAN")]
@@ -72,19 +74,41 @@ struct UpArgs {
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
     /// Number of combined broker and controller nodes [default: 3]
-    #[arg(long, value_name = "N", conflicts_with_all = ["plan", "brokers", "controllers"], value_parser = count::between(0, u16::MAX))]
+    #[arg(
+        long,
+        value_name = "N",
+        conflicts_with_all = ["plan", "brokers", "controllers"],
+        value_parser = count::between(0, u16::MAX)
+    )]
     nodes: Option<u16>,
     /// Number of dedicated brokers
-    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "controllers", value_parser = count::between(0, u16::MAX))]
+    #[arg(
+        long,
+        value_name = "N",
+        conflicts_with = "plan",
+        requires = "controllers",
+        value_parser = count::between(0, u16::MAX)
+    )]
     brokers: Option<u16>,
     /// Number of dedicated controllers
-    #[arg(long, value_name = "N", conflicts_with = "plan", requires = "brokers", value_parser = count::between(0, u16::MAX))]
+    #[arg(
+        long,
+        value_name = "N",
+        conflicts_with = "plan",
+        requires = "brokers",
+        value_parser = count::between(0, u16::MAX)
+    )]
     controllers: Option<u16>,
     /// Container network mode
     #[arg(long, value_enum, default_value = "bridge", conflicts_with = "plan")]
     network: NetworkArgument,
     /// Set a Kafka property on every node; can be repeated
-    #[arg(long = "broker-config", value_name = "NAME=VALUE", value_parser = property, conflicts_with = "plan")]
+    #[arg(
+        long = "broker-config",
+        value_name = "NAME=VALUE",
+        value_parser = property,
+        conflicts_with = "plan"
+    )]
     config: Vec<(String, String)>,
     /// Allow the plan to run its own Kafka image on this machine
     #[arg(long)]
@@ -104,7 +128,11 @@ fn property(text: &str) -> Result<(String, String), String> {
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-pub(super) async fn run(args: ClusterArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
+pub(super) async fn run(
+    args: ClusterArgs,
+    out: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<Exit> {
     let painter = Painter { enabled: colour };
     match args.command {
         Command::Up(args) => up(&args, out, painter).await,
@@ -121,20 +149,29 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
             return Ok(Exit::Usage);
         }
     };
-    Permissions { programs: args.allow_exec, ..Permissions::default() }.check_images(&spec)?;
+    Permissions {
+        programs: args.allow_exec,
+        ..Permissions::default()
+    }
+    .check_images(&spec)?;
     let clock = Clock::real();
     let run = RunId::fresh(&clock);
     let (sender, mut steps) = mpsc::channel(PROGRESS_MAX);
     // Drop progress lines rather than block when the queue is full.
     let progress = Arc::new(move |step: Progress| drop(sender.try_send(step)));
-    let options = UpOptions { keep: true, ..UpOptions::new(clock, progress) };
+    let options = UpOptions {
+        keep: true,
+        ..UpOptions::new(clock, progress)
+    };
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut starting = Box::pin(DockerCluster::create(&spec, &run, &options));
     let cluster = loop {
         tokio::select! {
             biased;
-            Some(step) = steps.recv() => writeln!(out, "{}", painter.paint(Tone::Faint, &step.to_string()))?,
+            Some(step) = steps.recv() => writeln!(
+                out, "{}", painter.paint(Tone::Faint, &step.to_string())
+            )?,
             _ = interrupt.recv() => break None,
             _ = terminate.recv() => break None,
             started = &mut starting => break Some(started),
@@ -152,15 +189,35 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
 }
 
 fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<Exit> {
-    let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
-    writeln!(out, "cluster      {} ({})", cluster.run_id(), cluster.image())?;
+    let controllers = cluster
+        .nodes()
+        .iter()
+        .filter_map(|node| node.controller_listener);
+    writeln!(
+        out,
+        "cluster      {} ({})",
+        cluster.run_id(),
+        cluster.image()
+    )?;
     writeln!(out, "bootstrap    {}", joined(cluster.bootstrap(), ","))?;
-    let label = if cluster.zookeeper().is_empty() { "controllers" } else { "zookeeper" };
+    let label = if cluster.zookeeper().is_empty() {
+        "controllers"
+    } else {
+        "zookeeper"
+    };
     writeln!(out, "{label:<12} {}", joined(controllers, ","))?;
     if cluster.link_proxy().is_some() {
-        writeln!(out, "the brokers advertise a proxy that is only available while `chaos run --reuse` is using the cluster")?;
+        writeln!(
+            out,
+            "the brokers advertise a proxy that is only available while `chaos run --reuse` is \
+             using the cluster"
+        )?;
     }
-    writeln!(out, "remove it with: chaos cluster down {}", cluster.run_id())?;
+    writeln!(
+        out,
+        "remove it with: chaos cluster down {}",
+        cluster.run_id()
+    )?;
     Ok(Exit::Success)
 }
 
@@ -169,14 +226,26 @@ fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
     if let Some(path) = &args.plan {
         let spec = plan::read_file(path)?.plan.cluster;
         // No steps run here, so no broker joins later.
-        return Ok(ClusterConfig { kafka: args.kafka.clone().unwrap_or(spec.kafka), joining: 0, ..spec });
+        return Ok(ClusterConfig {
+            kafka: args.kafka.clone().unwrap_or(spec.kafka),
+            joining: 0,
+            ..spec
+        });
     }
     let layout = match (args.brokers, args.controllers) {
-        (Some(brokers), Some(controllers)) => Layout::Dedicated { brokers, controllers },
-        _ => Layout::Combined { nodes: args.nodes.unwrap_or(3) },
+        (Some(brokers), Some(controllers)) => Layout::Dedicated {
+            brokers,
+            controllers,
+        },
+        _ => Layout::Combined {
+            nodes: args.nodes.unwrap_or(3),
+        },
     };
     let mut spec = ClusterConfig {
-        kafka: args.kafka.clone().unwrap_or_else(|| KAFKA_DEFAULT.to_owned()),
+        kafka: args
+            .kafka
+            .clone()
+            .unwrap_or_else(|| KAFKA_DEFAULT.to_owned()),
         layout,
         memory_bytes: MEMORY_BYTES,
         heap_bytes: HEAP_BYTES,
@@ -194,7 +263,11 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let daemon = Daemon::connect().await?;
     let runs = inventory::all(&daemon).await?;
     match choose(run, &runs) {
-        Ok(Some(run)) => writeln!(out, "{run}: removed {}", remove::run(&daemon, run).await?.words())?,
+        Ok(Some(run)) => writeln!(
+            out,
+            "{run}: removed {}",
+            remove::run(&daemon, run).await?.words()
+        )?,
         Ok(None) => writeln!(out, "there is no cluster to remove")?,
         Err(reason) => {
             writeln!(out, "{reason}")?;
@@ -204,21 +277,33 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is not in use.
-fn choose<'a>(named: Option<&'a str>, runs: &'a BTreeMap<String, RunObjects>) -> Result<Option<&'a str>, String> {
+/// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is
+/// not in use.
+fn choose<'a>(
+    named: Option<&'a str>,
+    runs: &'a BTreeMap<String, RunObjects>,
+) -> Result<Option<&'a str>, String> {
     if let Some(named) = named {
         return if runs.contains_key(named) {
             Ok(Some(named))
         } else {
-            Err(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`"))
+            Err(format!(
+                "there is no cluster `{named}`; list clusters with `chaos cluster status`"
+            ))
         };
     }
-    let free: Vec<&String> =
-        runs.iter().filter(|(_, run)| !matches!(janitor::fate_of(run), Fate::InUse | Fate::Unknown)).map(|(id, _)| id).collect();
+    let free: Vec<&String> = runs
+        .iter()
+        .filter(|(_, run)| !matches!(janitor::fate_of(run), Fate::InUse | Fate::Unknown))
+        .map(|(id, _)| id)
+        .collect();
     match free[..] {
         [] => Ok(None),
         [only] => Ok(Some(only)),
-        [first, ..] => Err(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
+        [first, ..] => Err(format!(
+            "there are {} clusters; specify one, for example: chaos cluster down {first}",
+            free.len()
+        )),
     }
 }
 
@@ -226,7 +311,10 @@ async fn status(as_json: bool, out: &mut dyn Write, painter: Painter) -> anyhow:
     let daemon = Daemon::connect().await?;
     let runs = inventory::all(&daemon).await?;
     if as_json {
-        let list: Vec<Value> = runs.iter().map(|(run, objects)| json_of(run, objects)).collect();
+        let list: Vec<Value> = runs
+            .iter()
+            .map(|(run, objects)| json_of(run, objects))
+            .collect();
         writeln!(out, "{}", serde_json::to_string_pretty(&list)?)?;
         return Ok(Exit::Success);
     }
@@ -235,12 +323,25 @@ async fn status(as_json: bool, out: &mut dyn Write, painter: Painter) -> anyhow:
     }
     for (run, objects) in &runs {
         let kafka = objects.label(labels::KAFKA).unwrap_or("?");
-        writeln!(out, "{run}  Kafka {kafka}, {}", janitor::fate_of(objects).words())?;
+        writeln!(
+            out,
+            "{run}  Kafka {kafka}, {}",
+            janitor::fate_of(objects).words()
+        )?;
         for container in objects.nodes() {
-            let tone = if container.state == "running" { Tone::Good } else { Tone::Warning };
+            let tone = if container.state == "running" {
+                Tone::Good
+            } else {
+                Tone::Warning
+            };
             let state = painter.paint(tone, &format!("{:<8}", container.state));
             let [node, roles] = [labels::NODE, labels::ROLES].map(|name| label(container, name));
-            writeln!(out, "  {node:<3} {state} {roles:<18} {:<21} {}", client_address(container).unwrap_or_default(), container.status)?;
+            writeln!(
+                out,
+                "  {node:<3} {state} {roles:<18} {:<21} {}",
+                client_address(container).unwrap_or_default(),
+                container.status
+            )?;
         }
     }
     Ok(Exit::Success)
@@ -276,7 +377,10 @@ fn client_address(container: &Container) -> Option<String> {
 }
 
 fn address(container: &Container, port: &str) -> Option<String> {
-    container.labels.get(port).map(|port| format!("127.0.0.1:{port}"))
+    container
+        .labels
+        .get(port)
+        .map(|port| format!("127.0.0.1:{port}"))
 }
 
 #[cfg(test)]
@@ -289,31 +393,58 @@ mod tests {
     fn run(owner: &Owner) -> RunObjects {
         let labels = HashMap::from([
             (labels::OWNER_PID.to_owned(), owner.pid.to_string()),
-            (labels::OWNER_START.to_owned(), owner.start_ticks.to_string()),
+            (
+                labels::OWNER_START.to_owned(),
+                owner.start_ticks.to_string(),
+            ),
             (labels::OWNER_PLACE.to_owned(), owner.place.to_label()),
             (labels::KEEP.to_owned(), "true".to_owned()),
         ]);
-        let network = inventory::Object { id: "n".into(), name: "n".into(), labels };
-        RunObjects { networks: vec![network], ..RunObjects::default() }
+        let network = inventory::Object {
+            id: "n".into(),
+            name: "n".into(),
+            labels,
+        };
+        RunObjects {
+            networks: vec![network],
+            ..RunObjects::default()
+        }
     }
 
     #[test]
     fn without_a_name_only_an_unambiguous_cluster_is_removed() {
         let alive = Owner::current();
-        let dead = Owner { start_ticks: 1, ..Owner::current() };
+        let dead = Owner {
+            start_ticks: 1,
+            ..Owner::current()
+        };
         let in_use = |id: &str| (id.to_owned(), run(&alive));
         let kept = |id: &str| (id.to_owned(), run(&dead));
         let cases = [
             ("none", None, vec![], Ok(None)),
             ("only one in use", None, vec![in_use("a")], Ok(None)),
-            ("one kept beside it", None, vec![in_use("a"), kept("b")], Ok(Some("b"))),
+            (
+                "one kept beside it",
+                None,
+                vec![in_use("a"), kept("b")],
+                Ok(Some("b")),
+            ),
             ("two kept", None, vec![kept("a"), kept("b")], Err(())),
-            ("named", Some("b"), vec![kept("a"), kept("b")], Ok(Some("b"))),
+            (
+                "named",
+                Some("b"),
+                vec![kept("a"), kept("b")],
+                Ok(Some("b")),
+            ),
             ("named, in use", Some("a"), vec![in_use("a")], Ok(Some("a"))),
             ("named, unknown", Some("c"), vec![kept("a")], Err(())),
         ];
         for (name, named, runs, expected) in cases {
-            assert_eq!(choose(named, &runs.into_iter().collect()).map_err(drop), expected, "{name}");
+            assert_eq!(
+                choose(named, &runs.into_iter().collect()).map_err(drop),
+                expected,
+                "{name}"
+            );
         }
     }
 

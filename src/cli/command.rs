@@ -18,27 +18,52 @@ pub(super) struct CommandArgs {
     #[arg(long, requires = "command")]
     restart: bool,
     /// Give the command a bootstrap server on this port of localhost, for an address in its code
-    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(
+        long,
+        value_name = "PORT",
+        requires = "command",
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     pub(super) listen: Option<u16>,
     /// The command's security.protocol, such as SASL_SSL
     ///
-    /// Its proxy offers this, and authenticates to the cluster itself. With TLS, {ca} in its arguments names the CA's file.
-    #[arg(long, value_name = "PROTOCOL", requires = "command", ignore_case = true, hide_possible_values = true, value_parser = SECURITY_PROTOCOLS)]
+    /// Its proxy offers this, and authenticates to the cluster itself. With TLS, {ca} in its
+    /// arguments names the CA's file.
+    #[arg(
+        long,
+        value_name = "PROTOCOL",
+        requires = "command",
+        ignore_case = true,
+        hide_possible_values = true,
+        value_parser = SECURITY_PROTOCOLS
+    )]
     security: Option<String>,
     /// PEM files with the proxy's certificate and key, separated by commas [default: generated]
-    #[arg(long, value_name = "FILE", requires = "security", value_delimiter = ',', value_parser = absolute)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "security",
+        value_delimiter = ',',
+        value_parser = absolute
+    )]
     certificate: Vec<String>,
 }
 
 /// The stored plan must find the file from its own directory.
 pub(super) fn absolute(path: &str) -> Result<String, String> {
-    let absolute = std::path::absolute(Path::new(path)).map(PathBuf::into_os_string).map_err(|error| error.to_string())?;
-    absolute.into_string().map_err(|_| "the path is not UTF-8".to_owned())
+    let absolute = std::path::absolute(Path::new(path))
+        .map(PathBuf::into_os_string)
+        .map_err(|error| error.to_string())?;
+    absolute
+        .into_string()
+        .map_err(|_| "the path is not UTF-8".to_owned())
 }
 
 impl CommandArgs {
     pub(super) fn has_sasl(&self) -> bool {
-        self.security.as_ref().is_some_and(|protocol| protocol.to_uppercase().starts_with("SASL"))
+        self.security
+            .as_ref()
+            .is_some_and(|protocol| protocol.to_uppercase().starts_with("SASL"))
     }
 
     pub(super) fn has_own_certificate(&self) -> bool {
@@ -47,15 +72,27 @@ impl CommandArgs {
 
     /// One key on each line. `session` limits the lifetime of SASL sessions.
     pub(super) fn keys(&self, session: Option<Duration>) -> String {
-        let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n"), (self.restart, "restart = \"always\"\n")];
-        let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
+        let keys = [
+            (self.job, "kind = \"job\"\n"),
+            (self.irregular, "writes = \"irregular\"\n"),
+            (self.restart, "restart = \"always\"\n"),
+        ];
+        let mut text: String = keys
+            .into_iter()
+            .filter_map(|(is_set, key)| is_set.then_some(key))
+            .collect();
         text.extend(self.listen.map(|port| format!("listen = {port}\n")));
         if let Some(protocol) = &self.security {
             text += &format!("security = {{ protocol = \"{}\"", protocol.to_uppercase());
             if !self.certificate.is_empty() {
-                text += &format!(", certificate = {}", toml::Value::from(self.certificate.clone()));
+                text += &format!(
+                    ", certificate = {}",
+                    toml::Value::from(self.certificate.clone())
+                );
             }
-            text.extend(session.map(|session| format!(", session = \"{}\"", show_duration(session))));
+            text.extend(
+                session.map(|session| format!(", session = \"{}\"", show_duration(session))),
+            );
             text += " }\n";
         }
         text

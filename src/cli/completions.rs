@@ -10,9 +10,12 @@ use super::Exit;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  source <(chaos completions bash)                                              (current shell only)
-  chaos completions bash > ~/.local/share/bash-completion/completions/chaos     (requires bash-completion)
-  chaos completions zsh > ~/.zfunc/_chaos                                       (with `fpath+=~/.zfunc` before `compinit` in ~/.zshrc)
+  source <(chaos completions bash)                                              (current shell \
+                        only)
+  chaos completions bash > ~/.local/share/bash-completion/completions/chaos     (requires \
+                        bash-completion)
+  chaos completions zsh > ~/.zfunc/_chaos                                       (with \
+                        `fpath+=~/.zfunc` before `compinit` in ~/.zshrc)
   chaos completions fish > ~/.config/fish/completions/chaos.fish
   chaos completions elvish >> ~/.config/elvish/rc.elv
   chaos completions powershell >> $PROFILE")]
@@ -23,7 +26,11 @@ pub(super) struct CompletionsArgs {
 }
 
 /// Prints the script.
-pub(super) fn run(args: &CompletionsArgs, mut program: Command, out: &mut dyn Write) -> anyhow::Result<Exit> {
+pub(super) fn run(
+    args: &CompletionsArgs,
+    mut program: Command,
+    out: &mut dyn Write,
+) -> anyhow::Result<Exit> {
     // Generate into memory, because the generator panics on a write error.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut program, "chaos", &mut script);

@@ -28,8 +28,25 @@ mod tests {
             ["7", "+7", "50k", "50K", "1M", "4.1M", "1.001k"].map(&parse),
             [7, 7, 50_000, 50_000, 1_000_000, 4_100_000, 1_001].map(Ok)
         );
-        for text in ["", "k", "+k", ".k", "1m", "1.5", "1.000", "1.0001k", "1,5k", "-1k", "1kk", "1e3", "99999999999999999M"] {
-            assert!(parse(text).unwrap_err().starts_with("write a whole number"), "{text}");
+        for text in [
+            "",
+            "k",
+            "+k",
+            ".k",
+            "1m",
+            "1.5",
+            "1.000",
+            "1.0001k",
+            "1,5k",
+            "-1k",
+            "1kk",
+            "1e3",
+            "99999999999999999M",
+        ] {
+            assert!(
+                parse(text).unwrap_err().starts_with("write a whole number"),
+                "{text}"
+            );
         }
         assert_eq!(
             ["0k", "6M", "9000M"].map(|text| parse(text).unwrap_err()),
@@ -42,9 +59,19 @@ mod tests {
         let mut commands = vec![crate::cli::command_line()];
         while let Some(command) = commands.pop() {
             commands.extend(command.get_subcommands().cloned());
-            let numbers = command.get_arguments().filter(|option| option.get_value_names().is_some_and(|names| names[0] == "N"));
-            for name in numbers.filter_map(clap::Arg::get_long).filter(|name| !["seed", "partition"].contains(name)) {
-                let error = command.clone().try_get_matches_from(["chaos", &format!("--{name}=many")]).unwrap_err();
+            let numbers = command.get_arguments().filter(|option| {
+                option
+                    .get_value_names()
+                    .is_some_and(|names| names[0] == "N")
+            });
+            for name in numbers
+                .filter_map(clap::Arg::get_long)
+                .filter(|name| !["seed", "partition"].contains(name))
+            {
+                let error = command
+                    .clone()
+                    .try_get_matches_from(["chaos", &format!("--{name}=many")])
+                    .unwrap_err();
                 assert!(error.to_string().contains("50k"), "{error}");
             }
         }

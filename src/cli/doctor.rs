@@ -1,4 +1,5 @@
-//! `chaos doctor`: checks the prerequisites for running brokers and suggests fixes. It changes nothing.
+//! `chaos doctor`: checks the prerequisites for running brokers and suggests fixes. It changes
+//! nothing.
 //!
 //! `run_checks` gathers the data, and separate functions evaluate each check.
 
@@ -37,7 +38,13 @@ Examples:
 The exit code is 3 if a prerequisite is missing.")]
 pub(super) struct DoctorArgs {
     /// Kafka version whose images to check
-    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", default_value = KAFKA_DEFAULT, value_parser = super::kafka_version)]
+    #[arg(
+        long,
+        value_name = "VERSION",
+        env = "CHAOS_KAFKA",
+        default_value = KAFKA_DEFAULT,
+        value_parser = super::kafka_version
+    )]
     kafka: String,
     /// Print JSON
     #[arg(long)]
@@ -57,33 +64,64 @@ struct Check {
 
 impl Check {
     fn good(name: &'static str, found: impl Into<String>) -> Self {
-        Self { name, ok: true, found: found.into(), fix: None }
+        Self {
+            name,
+            ok: true,
+            found: found.into(),
+            fix: None,
+        }
     }
 
     fn optional(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { name, ok: true, found: found.into(), fix: Some(fix.into()) }
+        Self {
+            name,
+            ok: true,
+            found: found.into(),
+            fix: Some(fix.into()),
+        }
     }
 
     fn bad(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { name, ok: false, found: found.into(), fix: Some(fix.into()) }
+        Self {
+            name,
+            ok: false,
+            found: found.into(),
+            fix: Some(fix.into()),
+        }
     }
 }
 
 /// Runs the command. A failed check gives the exit code for an environment error.
-pub(super) async fn run(args: &DoctorArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
+pub(super) async fn run(
+    args: &DoctorArgs,
+    out: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<Exit> {
     let checks = run_checks(&args.kafka).await;
     let all_ok = checks.iter().all(|check| check.ok);
     if args.json {
-        writeln!(out, "{}", serde_json::to_string_pretty(&serde_json::json!({ "ok": all_ok, "checks": checks }))?)?;
+        writeln!(
+            out,
+            "{}",
+            serde_json::to_string_pretty(&serde_json::json!({ "ok": all_ok, "checks": checks }))?
+        )?;
     } else {
         show(&checks, out, Painter { enabled: colour })?;
     }
-    Ok(if all_ok { Exit::Success } else { Exit::Environment })
+    Ok(if all_ok {
+        Exit::Success
+    } else {
+        Exit::Environment
+    })
 }
 
 fn show(checks: &[Check], out: &mut dyn Write, painter: Painter) -> std::io::Result<()> {
     for check in checks {
-        let mark = if check.ok { painter.paint(Tone::Good, "ok     ") } else { painter.paint(Tone::Bad, "missing") };
+        let mark = if check.ok {
+            painter.paint(Tone::Good, "ok     ")
+        } else {
+            painter.paint(Tone::Bad, "missing")
+        };
         writeln!(out, "{mark} {:<12} {}", check.name, check.found)?;
         if let Some(fix) = &check.fix {
             writeln!(out, "{:21}{}", "", painter.paint(Tone::Warning, fix))?;
@@ -105,7 +143,14 @@ async fn run_checks(kafka: &str) -> Vec<Check> {
             checks.push(api(daemon.api_version()));
             checks.push(image(kafka, image::find(&daemon, kafka).await));
             checks.push(java(kafka, JavaImage::find(&daemon, kafka).await));
-            checks.extend(daemon.memory_bytes().await.ok().flatten().map(|total| memory(total, memory_available(&daemon))));
+            checks.extend(
+                daemon
+                    .memory_bytes()
+                    .await
+                    .ok()
+                    .flatten()
+                    .map(|total| memory(total, memory_available(&daemon))),
+            );
             match inventory::all(&daemon).await {
                 Ok(found) => runs = found.into_values().collect(),
                 Err(error) => checks.push(Check::bad("clusters", error.to_string(), "docker ps")),
@@ -115,34 +160,64 @@ async fn run_checks(kafka: &str) -> Vec<Check> {
     }
     let range = ports::usable_range();
     let taken = runs.iter().flat_map(RunObjects::ports).collect_tree();
-    checks.push(match ports::choose(PORTS_WANTED, &range, &taken, "doctor", ports::is_free) {
-        Ok(_) => Check::good("ports", format!("at least {PORTS_WANTED} free between {} and {}", range.start(), range.end())),
-        Err(error) => Check::bad("ports", first_line(&error), "chaos clean"),
-    });
-    checks.push(open_files(rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum));
+    checks.push(
+        match ports::choose(PORTS_WANTED, &range, &taken, "doctor", ports::is_free) {
+            Ok(_) => Check::good(
+                "ports",
+                format!(
+                    "at least {PORTS_WANTED} free between {} and {}",
+                    range.start(),
+                    range.end()
+                ),
+            ),
+            Err(error) => Check::bad("ports", first_line(&error), "chaos clean"),
+        },
+    );
+    checks.push(open_files(
+        rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum,
+    ));
     checks
 }
 
 fn first_line(error: &ClusterError) -> String {
-    error.to_string().lines().next().unwrap_or_default().to_owned()
+    error
+        .to_string()
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 fn engine(version: &str, address: &str) -> Check {
     let found = format!("{version} at {address}");
-    let patch = version.strip_prefix("20.10.").and_then(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok());
+    let patch = version.strip_prefix("20.10.").and_then(|rest| {
+        rest.split(|c: char| !c.is_ascii_digit())
+            .next()?
+            .parse::<u32>()
+            .ok()
+    });
     if patch.is_some_and(|patch| patch < 4) {
-        return Check::bad("engine", format!("{found}; the Kafka image cannot write its configuration"), "install Docker 20.10.4 or later");
+        return Check::bad(
+            "engine",
+            format!("{found}; the Kafka image cannot write its configuration"),
+            "install Docker 20.10.4 or later",
+        );
     }
     Check::good("engine", found)
 }
 
 fn engine_missing(error: &ClusterError) -> Check {
-    if let (ClusterError::Context { .. } | ClusterError::RemoteEngine { .. }, Some((_, fix))) = (error, error.to_string().split_once('\n'))
+    if let (ClusterError::Context { .. } | ClusterError::RemoteEngine { .. }, Some((_, fix))) =
+        (error, error.to_string().split_once('\n'))
     {
         return Check::bad("engine", first_line(error), fix.trim());
     }
     let has_client = |name: &str| which::which(name).is_ok();
-    let fix = engine_fix(&error.to_string(), has_client("docker") || has_client("dockerd"), Path::new("/etc/debian_version").exists());
+    let fix = engine_fix(
+        &error.to_string(),
+        has_client("docker") || has_client("dockerd"),
+        Path::new("/etc/debian_version").exists(),
+    );
     Check::bad("engine", first_line(error), fix)
 }
 
@@ -160,29 +235,48 @@ fn engine_fix(error: &str, is_installed: bool, is_debian: bool) -> &'static str 
 }
 
 fn api(version: &str) -> Check {
-    let number = version.split_once('.').and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
+    let number = version
+        .split_once('.')
+        .and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
     let (major, minor) = API_OLDEST;
     match number {
         Some(number) if number >= API_OLDEST => Check::good("engine API", version),
-        _ => Check::bad("engine API", format!("{version}; the oldest tested version is {major}.{minor}"), "install Docker 20.10 or later"),
+        _ => Check::bad(
+            "engine API",
+            format!("{version}; the oldest tested version is {major}.{minor}"),
+            "install Docker 20.10 or later",
+        ),
     }
 }
 
 fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
     match found {
         Ok(Some(image)) => Check::good("image", image),
-        Ok(None) => Check::bad("image", format!("no image for Kafka {kafka}"), format!("chaos setup --kafka {kafka}")),
+        Ok(None) => Check::bad(
+            "image",
+            format!("no image for Kafka {kafka}"),
+            format!("chaos setup --kafka {kafka}"),
+        ),
         Err(error) => Check::bad("image", first_line(&error), "docker images"),
     }
 }
 
 /// Checks the Java engine's image. It is optional, because only some plans need it.
 fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
-    let fix = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::fix(kafka));
+    let fix = format!(
+        "{}     (only plans with engine = \"java\" need it)",
+        JavaImage::fix(kafka)
+    );
     match found {
         Ok(JavaImage::Ready(image)) => Check::good("java engine", image),
-        Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} was built for a different version of chaos"), fix),
-        Ok(JavaImage::Missing(image)) => Check::optional("java engine", format!("{image} not found"), fix),
+        Ok(JavaImage::Stale(image)) => Check::optional(
+            "java engine",
+            format!("{image} was built for a different version of chaos"),
+            fix,
+        ),
+        Ok(JavaImage::Missing(image)) => {
+            Check::optional("java engine", format!("{image} not found"), fix)
+        }
         Err(error) => Check::bad("java engine", first_line(&error), "docker images"),
     }
 }
@@ -198,19 +292,42 @@ fn memory_available(daemon: &Daemon) -> Option<u64> {
 fn memory(total: u64, available: Option<u64>) -> Check {
     let mib = |bytes: u64| bytes >> 20;
     let found = match available {
-        Some(available) => format!("{} MiB free of {} MiB; three nodes need {} MiB", mib(available), mib(total), mib(MEMORY_WANTED)),
-        None => format!("{} MiB; three nodes need {} MiB", mib(total), mib(MEMORY_WANTED)),
+        Some(available) => format!(
+            "{} MiB free of {} MiB; three nodes need {} MiB",
+            mib(available),
+            mib(total),
+            mib(MEMORY_WANTED)
+        ),
+        None => format!(
+            "{} MiB; three nodes need {} MiB",
+            mib(total),
+            mib(MEMORY_WANTED)
+        ),
     };
     if available.unwrap_or(total) >= MEMORY_WANTED {
         Check::good("memory", found)
     } else {
-        Check::bad("memory", found, "chaos clean --all     (or stop other programs, or reduce `memory` or `nodes` in the plan)")
+        Check::bad(
+            "memory",
+            found,
+            "chaos clean --all     (or stop other programs, or reduce `memory` or `nodes` in the \
+             plan)",
+        )
     }
 }
 
 fn leftovers(runs: &[RunObjects]) -> Option<Check> {
-    let count = runs.iter().filter(|run| janitor::fate_of(run).is_swept(false)).count();
-    (count > 0).then(|| Check::bad("clusters", format!("{count} orphaned by earlier runs"), "chaos clean"))
+    let count = runs
+        .iter()
+        .filter(|run| janitor::fate_of(run).is_swept(false))
+        .count();
+    (count > 0).then(|| {
+        Check::bad(
+            "clusters",
+            format!("{count} orphaned by earlier runs"),
+            "chaos clean",
+        )
+    })
 }
 
 /// Checks the hard limit, because this process raises its soft limit to that. `None`: unlimited.
@@ -219,8 +336,15 @@ fn open_files(hard: Option<u64>) -> Check {
     if hard.is_none_or(|limit| limit >= OPEN_FILES_WANTED) {
         return Check::good("open files", found);
     }
-    let fix = format!("sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the hard limit)");
-    Check::bad("open files", format!("{found}; at least {OPEN_FILES_WANTED} needed"), fix)
+    let fix = format!(
+        "sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the \
+         hard limit)"
+    );
+    Check::bad(
+        "open files",
+        format!("{found}; at least {OPEN_FILES_WANTED} needed"),
+        fix,
+    )
 }
 
 #[cfg(test)]
@@ -230,10 +354,30 @@ mod tests {
     #[test]
     fn the_engine_fix_depends_on_the_error() {
         let cases = [
-            ("Permission denied (os error 13)", true, true, "sudo usermod -aG docker $USER     (then log in again)"),
-            ("Socket not found", true, true, "sudo systemctl start docker     (or: sudo service docker start)"),
-            ("Socket not found", false, true, "sudo apt-get install docker.io"),
-            ("Socket not found", false, false, "install Docker 20.10 or later, or set DOCKER_HOST to a running container engine"),
+            (
+                "Permission denied (os error 13)",
+                true,
+                true,
+                "sudo usermod -aG docker $USER     (then log in again)",
+            ),
+            (
+                "Socket not found",
+                true,
+                true,
+                "sudo systemctl start docker     (or: sudo service docker start)",
+            ),
+            (
+                "Socket not found",
+                false,
+                true,
+                "sudo apt-get install docker.io",
+            ),
+            (
+                "Socket not found",
+                false,
+                false,
+                "install Docker 20.10 or later, or set DOCKER_HOST to a running container engine",
+            ),
         ];
         for (error, is_installed, is_debian, expected) in cases {
             assert_eq!(engine_fix(error, is_installed, is_debian), expected);
@@ -242,14 +386,27 @@ mod tests {
 
     #[test]
     fn the_first_releases_of_docker_20_10_are_too_old() {
-        for (version, ok) in [("20.10.3", false), ("20.10.0-ce", false), ("20.10.4", true), ("20.10.24+dfsg1", true), ("28.2.2", true)] {
+        for (version, ok) in [
+            ("20.10.3", false),
+            ("20.10.0-ce", false),
+            ("20.10.4", true),
+            ("20.10.24+dfsg1", true),
+            ("28.2.2", true),
+        ] {
             assert_eq!(engine(version, "unix:///x").ok, ok, "{version}");
         }
     }
 
     #[test]
     fn api_versions_are_compared_as_numbers() {
-        for (version, ok) in [("1.41", true), ("1.40", false), ("1.9", false), ("1.100", true), ("2.0", true), ("", false)] {
+        for (version, ok) in [
+            ("1.41", true),
+            ("1.40", false),
+            ("1.9", false),
+            ("1.100", true),
+            ("2.0", true),
+            ("", false),
+        ] {
             assert_eq!(api(version).ok, ok, "{version}");
         }
     }
@@ -265,18 +422,31 @@ mod tests {
     fn a_stale_java_image_is_distinguished_from_a_missing_one() {
         let image = || "chaos-java-client:4.3.0".to_owned();
         assert!(java("4.3.0", Ok(JavaImage::Ready(image()))).ok);
-        for (found, expected) in
-            [(JavaImage::Stale(image()), "for a different version"), (JavaImage::Missing(image()), "chaos-java-client:4.3.0 not found")]
-        {
+        for (found, expected) in [
+            (JavaImage::Stale(image()), "for a different version"),
+            (
+                JavaImage::Missing(image()),
+                "chaos-java-client:4.3.0 not found",
+            ),
+        ] {
             let check = java("4.3.0", Ok(found));
-            assert!(check.ok && check.found.contains(expected) && check.fix.unwrap().starts_with("chaos setup --kafka 4.3.0"));
+            assert!(
+                check.ok
+                    && check.found.contains(expected)
+                    && check.fix.unwrap().starts_with("chaos setup --kafka 4.3.0")
+            );
         }
     }
 
     #[test]
     fn the_hard_limit_of_open_files_counts() {
         assert!(open_files(Some(20_000)).ok && open_files(None).ok);
-        assert!(open_files(Some(1024)).fix.unwrap().starts_with("sudo prlimit"));
+        assert!(
+            open_files(Some(1024))
+                .fix
+                .unwrap()
+                .starts_with("sudo prlimit")
+        );
     }
 
     #[test]

@@ -35,7 +35,8 @@ pub(super) struct ObservedArgs {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     #[arg(requires = "bootstrap")]
     controller: Vec<HostPort>,
-    /// Start a load that may not fit on the brokers' disks; those that report their space are still watched
+    /// Start a load that may not fit on the brokers' disks; those that report their space are still
+    /// watched
     #[arg(long, requires = "bootstrap")]
     no_disk_estimate: bool,
 }
@@ -58,7 +59,12 @@ pub(super) struct ExistingArgs {
     #[arg(long = "node-map", value_name = "FILE", requires = "bootstrap")]
     nodes: Option<PathBuf>,
     /// Apply node faults to the Kubernetes pods that match this label selector
-    #[arg(long, value_name = "SELECTOR", requires = "bootstrap", conflicts_with_all = ["compose", "nodes"])]
+    #[arg(
+        long,
+        value_name = "SELECTOR",
+        requires = "bootstrap",
+        conflicts_with_all = ["compose", "nodes"]
+    )]
     broker_pods: Option<String>,
     /// The namespace of those pods [default: --namespace]
     #[arg(long, value_name = "NAME", requires = "broker_pods", value_parser = kubernetes::name)]
@@ -70,8 +76,18 @@ pub(super) struct ExistingArgs {
 impl BootstrapArgs {
     /// `None` without `--bootstrap`.
     pub(super) fn endpoint(&self) -> anyhow::Result<Option<ClusterEndpoint>> {
-        let security = self.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
-        let endpoint = ClusterEndpoint { bootstrap: self.bootstrap.clone(), controllers: Vec::new(), security, clock: Clock::real() };
+        let security = self
+            .command_config
+            .as_deref()
+            .map(command_config::read)
+            .transpose()?
+            .unwrap_or_default();
+        let endpoint = ClusterEndpoint {
+            bootstrap: self.bootstrap.clone(),
+            controllers: Vec::new(),
+            security,
+            clock: Clock::real(),
+        };
         Ok(Some(endpoint).filter(|_| !self.bootstrap.is_empty()))
     }
 }
@@ -79,24 +95,50 @@ impl BootstrapArgs {
 impl ObservedArgs {
     /// Connects to the cluster and queries its topology. `None` without `--bootstrap`.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
-        let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
-        let endpoint = ClusterEndpoint { controllers: self.controller.clone(), ..endpoint };
+        let Some(endpoint) = self.brokers.endpoint()? else {
+            return Ok(None);
+        };
+        let endpoint = ClusterEndpoint {
+            controllers: self.controller.clone(),
+            ..endpoint
+        };
         let survey = endpoint.survey().await?;
-        let list = |servers: &[HostPort]| (!servers.is_empty()).then(|| crate::digits::joined(servers, ","));
+        let list = |servers: &[HostPort]| {
+            (!servers.is_empty()).then(|| crate::digits::joined(servers, ","))
+        };
         let options = to_arguments([
             ("--bootstrap", list(&endpoint.bootstrap)),
-            ("--command-config", self.brokers.command_config.as_deref().map(path_text)),
+            (
+                "--command-config",
+                self.brokers.command_config.as_deref().map(path_text),
+            ),
             ("--controller", list(&endpoint.controllers)),
         ]);
         let cluster_id = survey.cluster_id.clone();
         let brokers = survey.broker_ids();
         let controllers = survey.voters.clone();
-        let cluster = ExistingSpec { cluster_id, brokers, controllers, options, ..ExistingSpec::default() };
+        let cluster = ExistingSpec {
+            cluster_id,
+            brokers,
+            controllers,
+            options,
+            ..ExistingSpec::default()
+        };
         // A comma would shift the list, and `rack(NAME)` would then select the wrong brokers.
-        let racks: Option<Vec<String>> =
-            survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
-        let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
-        let additions = Additions { cluster, config, ..Additions::default() };
+        let racks: Option<Vec<String>> = survey
+            .brokers
+            .iter()
+            .map(|broker| broker.rack.clone().filter(|rack| !rack.contains(',')))
+            .collect();
+        let config = ClusterConfig {
+            racks: racks.unwrap_or_default(),
+            ..survey.config.clone()
+        };
+        let additions = Additions {
+            cluster,
+            config,
+            ..Additions::default()
+        };
         let kubernetes = KubeTarget::default();
         let disk_budget = DiskBudget::default();
         Ok(Some(Existing {
@@ -122,13 +164,20 @@ impl ExistingArgs {
 
     /// `allows_exec` is the user's `--allow-exec`.
     pub(super) fn permissions(&self, allows_exec: bool) -> Permissions {
-        Permissions { programs: allows_exec, node_commands: allows_exec, faults: self.allow_faults, writes: self.allow_writes }
+        Permissions {
+            programs: allows_exec,
+            node_commands: allows_exec,
+            faults: self.allow_faults,
+            writes: self.allow_writes,
+        }
     }
 
     /// Connects to the cluster and adds the node mapping options. `None` without `--bootstrap`.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let nodes = self.nodes.as_deref().map(read_nodes).transpose()?;
-        let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };
+        let Some(mut existing) = self.observed.connect().await? else {
+            return Ok(None);
+        };
         let options = &mut existing.additions.cluster.options;
         let kubernetes = self.kubernetes.target();
         options.extend(to_arguments([
@@ -136,23 +185,50 @@ impl ExistingArgs {
             ("--node-map", self.nodes.as_deref().map(path_text)),
             ("--broker-pods", self.broker_pods.clone()),
             ("--broker-namespace", self.broker_namespace.clone()),
-            ("--kubeconfig", kubernetes.kubeconfig.as_deref().map(path_text)),
+            (
+                "--kubeconfig",
+                kubernetes.kubeconfig.as_deref().map(path_text),
+            ),
             ("--context", kubernetes.context.clone()),
             ("--namespace", kubernetes.namespace.clone()),
         ]));
-        let pods = self.broker_pods.clone().map(|selector| PodSelector { selector, namespace: self.broker_namespace.clone() });
-        let additions = Additions { compose: self.compose.clone(), pods, nodes, ..existing.additions };
-        Ok(Some(Existing { additions, kubernetes, ..existing }))
+        let pods = self.broker_pods.clone().map(|selector| PodSelector {
+            selector,
+            namespace: self.broker_namespace.clone(),
+        });
+        let additions = Additions {
+            compose: self.compose.clone(),
+            pods,
+            nodes,
+            ..existing.additions
+        };
+        Ok(Some(Existing {
+            additions,
+            kubernetes,
+            ..existing
+        }))
     }
 }
 
-/// Checks a plan, with what an existing cluster adds to it. A plan that lacks only the cluster's missing brokers is not at fault.
-pub(super) fn read_plan(existing: Option<&Existing>, path: &str, text: &str) -> anyhow::Result<Parsed> {
-    let Some(Existing { additions, survey, .. }) = existing else { return Ok(plan::read(path, text).map_err(PlanError::from)?) };
+/// Checks a plan, with what an existing cluster adds to it. A plan that lacks only the cluster's
+/// missing brokers is not at fault.
+pub(super) fn read_plan(
+    existing: Option<&Existing>,
+    path: &str,
+    text: &str,
+) -> anyhow::Result<Parsed> {
+    let Some(Existing {
+        additions, survey, ..
+    }) = existing
+    else {
+        return Ok(plan::read(path, text).map_err(PlanError::from)?);
+    };
     let read = plan::read(path, &additions.apply(text));
     let absent = survey.absent_brokers();
     if read.is_err() && plan::read(path, &additions.with_brokers(&absent).apply(text)).is_ok() {
-        return Err(survey.refused_without(&absent, "the cluster lacks brokers that the plan needs").into());
+        return Err(survey
+            .refused_without(&absent, "the cluster lacks brokers that the plan needs")
+            .into());
     }
     Ok(read.map_err(PlanError::from)?)
 }
@@ -162,10 +238,15 @@ fn path_text(path: &Path) -> String {
 }
 
 fn to_arguments<const N: usize>(options: [(&str, Option<String>); N]) -> Vec<String> {
-    options.into_iter().filter_map(|(name, value)| Some([name.to_owned(), value?])).flatten().collect()
+    options
+        .into_iter()
+        .filter_map(|(name, value)| Some([name.to_owned(), value?]))
+        .flatten()
+        .collect()
 }
 
 fn read_nodes(path: &Path) -> anyhow::Result<String> {
-    let text = plan::read_text(path).with_context(|| UsageError(format!("{}: cannot be read", path.display())))?;
+    let text = plan::read_text(path)
+        .with_context(|| UsageError(format!("{}: cannot be read", path.display())))?;
     Ok(node_tables(&path_text(path), &text).map_err(PlanError::from)?)
 }

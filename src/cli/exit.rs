@@ -13,7 +13,8 @@ pub enum Exit {
     Failed,
     /// The plan or the arguments are invalid.
     Usage,
-    /// An environment problem, such as a missing container engine or image, no free port, or no responding broker.
+    /// An environment problem, such as a missing container engine or image, no free port, or no
+    /// responding broker.
     Environment,
     /// The verdict is UNKNOWN, or a trace has too little information.
     Unknown,

@@ -1,4 +1,5 @@
-//! The options of `chaos suite` and `chaos hunt` that feed an application and verify its results. They become tables of a plan.
+//! The options of `chaos suite` and `chaos hunt` that feed an application and verify its results.
+//! They become tables of a plan.
 
 use super::UsageError;
 use super::apps::topic_name;
@@ -15,10 +16,12 @@ pub(super) struct FlowArgs {
     feed: Vec<(String, Option<String>)>,
     /// Require an output in topic TO for every record of FROM; repeatable
     ///
-    /// FROM:TO:DEAD-LETTER also accepts a dead letter. Write FROM alone with --sink, and :TO with --source.
+    /// FROM:TO:DEAD-LETTER also accepts a dead letter. Write FROM alone with --sink, and :TO with
+    /// --source.
     #[arg(long, value_name = "FROM:TO", value_parser = flow)]
     flow: Vec<Topics>,
-    /// Only the inputs that meet this condition must have an output, such as '/amount > 100'; the others must not
+    /// Only the inputs that meet this condition must have an output, such as '/amount > 100'; the
+    /// others must not
     #[arg(long, value_name = "CONDITION", requires = "flow", value_parser = condition)]
     when: Option<String>,
     /// A shell command that prints one line with an ID for each input, such as a query
@@ -28,15 +31,22 @@ pub(super) struct FlowArgs {
     #[arg(long, value_name = "COMMAND", requires = "flow")]
     sink: Option<String>,
     /// The guarantee of the flows [default: at-least-once]
-    #[arg(long, value_name = "NAME", requires = "flow", value_parser = ["at-least-once", "exactly-once"])]
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "flow",
+        value_parser = ["at-least-once", "exactly-once"]
+    )]
     guarantee: Option<String>,
-    /// Where replayed records have their ID: key, value, header:NAME or a JSON pointer [default: an ID that chaos generates]
+    /// Where replayed records have their ID: key, value, header:NAME or a JSON pointer [default: an
+    /// ID that chaos generates]
     #[arg(long, value_name = "PLACE", requires = "flow", value_parser = id_source)]
     id: Option<String>,
     /// Where outputs have that ID [default: as --id]
     #[arg(long, value_name = "PLACE", requires = "flow", value_parser = id_source)]
     output_id: Option<String>,
-    /// A shell command that verifies the results before teardown, with the inputs in the file $CHAOS_INPUTS; repeatable
+    /// A shell command that verifies the results before teardown, with the inputs in the file
+    /// $CHAOS_INPUTS; repeatable
     #[arg(long, value_name = "COMMAND")]
     check: Vec<String>,
 }
@@ -54,8 +64,18 @@ fn feed(text: &str) -> Result<(String, Option<String>), String> {
 }
 
 fn flow(text: &str) -> Result<Topics, String> {
-    let name = |(at, topic): (usize, &str)| if at == 0 && text.starts_with(':') { Ok(String::new()) } else { topic_name(topic) };
-    let topics = text.split(':').enumerate().map(name).collect::<Result<Vec<_>, _>>()?;
+    let name = |(at, topic): (usize, &str)| {
+        if at == 0 && text.starts_with(':') {
+            Ok(String::new())
+        } else {
+            topic_name(topic)
+        }
+    };
+    let topics = text
+        .split(':')
+        .enumerate()
+        .map(name)
+        .collect::<Result<Vec<_>, _>>()?;
     if topics.len() > 3 || (1..topics.len()).any(|at| topics[..at].contains(&topics[at])) {
         return Err("write FROM:TO or FROM:TO:DEAD-LETTER, with different topics".to_owned());
     }
@@ -65,11 +85,15 @@ fn flow(text: &str) -> Result<Topics, String> {
 fn id_source(text: &str) -> Result<String, String> {
     IdSource::parse(text)
         .map(|_| text.to_owned())
-        .ok_or_else(|| "write key, value, offset, header:NAME, or a JSON pointer such as /id".to_owned())
+        .ok_or_else(|| {
+            "write key, value, offset, header:NAME, or a JSON pointer such as /id".to_owned()
+        })
 }
 
 fn condition(text: &str) -> Result<String, String> {
-    InputCondition::parse(text).map(|_| text.to_owned()).ok_or_else(|| InputCondition::HINT.to_owned())
+    InputCondition::parse(text)
+        .map(|_| text.to_owned())
+        .ok_or_else(|| InputCondition::HINT.to_owned())
 }
 
 fn shell(command: &str) -> toml::Value {
@@ -86,13 +110,31 @@ impl FlowArgs {
     }
 
     pub(super) fn feeds(&self) -> Vec<Feed> {
-        let record = |path: &String| (if crate::run::is_template_file(path) { "template-file" } else { "file" }, path.clone());
-        self.feed.iter().map(|(topic, file)| Feed { topic: topic.clone(), record: file.as_ref().map(record) }).collect()
+        let record = |path: &String| {
+            (
+                if crate::run::is_template_file(path) {
+                    "template-file"
+                } else {
+                    "file"
+                },
+                path.clone(),
+            )
+        };
+        self.feed
+            .iter()
+            .map(|(topic, file)| Feed {
+                topic: topic.clone(),
+                record: file.as_ref().map(record),
+            })
+            .collect()
     }
 
     /// The topics of the flows, each with whether it is an output that no flow reads.
     pub(super) fn topics(&self) -> Vec<(String, bool)> {
-        let is_input = |topic: &String| self.flow.iter().any(|flow| flow.0[0] == *topic) || self.feed.iter().any(|(fed, _)| fed == topic);
+        let is_input = |topic: &String| {
+            self.flow.iter().any(|flow| flow.0[0] == *topic)
+                || self.feed.iter().any(|(fed, _)| fed == topic)
+        };
         self.flow
             .iter()
             .flat_map(|flow| flow.0.iter().enumerate())
@@ -103,29 +145,59 @@ impl FlowArgs {
 
     /// The `[[flow]]` and `[[check]]` tables.
     pub(super) fn tables(&self) -> Result<String, UsageError> {
-        if self.flow.iter().filter(|flow| flow.0.len() == 1).count() != usize::from(self.sink.is_some()) {
-            return Err(UsageError("write --flow FROM:TO for a topic, or one --flow FROM together with --sink COMMAND".to_owned()));
+        if self.flow.iter().filter(|flow| flow.0.len() == 1).count()
+            != usize::from(self.sink.is_some())
+        {
+            return Err(UsageError(
+                "write --flow FROM:TO for a topic, or one --flow FROM together with --sink COMMAND"
+                    .to_owned(),
+            ));
         }
-        if self.flow.iter().filter(|flow| flow.0[0].is_empty()).count() != usize::from(self.source.is_some()) {
-            return Err(UsageError("write --flow FROM:TO for a topic, or one --flow :TO together with --source COMMAND".to_owned()));
+        if self.flow.iter().filter(|flow| flow.0[0].is_empty()).count()
+            != usize::from(self.source.is_some())
+        {
+            return Err(UsageError(
+                "write --flow FROM:TO for a topic, or one --flow :TO together with --source \
+                 COMMAND"
+                    .to_owned(),
+            ));
         }
         let mut text = String::new();
         for Topics(topics) in &self.flow {
-            let options = [("when", &self.when), ("guarantee", &self.guarantee), ("id", &self.id), ("output-id", &self.output_id)];
+            let options = [
+                ("when", &self.when),
+                ("guarantee", &self.guarantee),
+                ("id", &self.id),
+                ("output-id", &self.output_id),
+            ];
             let values = ["from", "to", "dead-letter"]
                 .into_iter()
                 .zip(topics)
                 .filter(|(_, topic)| !topic.is_empty())
-                .chain(options.into_iter().filter_map(|(key, of)| Some((key, of.as_ref()?))));
+                .chain(
+                    options
+                        .into_iter()
+                        .filter_map(|(key, of)| Some((key, of.as_ref()?))),
+                );
             text += "\n[[flow]]\n";
-            text.extend(values.map(|(key, value)| format!("{key} = {}\n", toml::Value::from(value.as_str()))));
-            for (key, command, applies) in [("source", &self.source, topics[0].is_empty()), ("command", &self.sink, topics.len() == 1)] {
+            text.extend(
+                values
+                    .map(|(key, value)| format!("{key} = {}\n", toml::Value::from(value.as_str()))),
+            );
+            for (key, command, applies) in [
+                ("source", &self.source, topics[0].is_empty()),
+                ("command", &self.sink, topics.len() == 1),
+            ] {
                 if let (Some(command), true) = (command, applies) {
                     text += &format!("{key} = {}\n", shell(command));
                 }
             }
         }
-        text.extend(self.check.iter().map(|check| format!("\n[[check]]\ncommand = {}\n", shell(check))));
+        text.extend(
+            self.check
+                .iter()
+                .map(|check| format!("\n[[check]]\ncommand = {}\n", shell(check))),
+        );
         Ok(text)
     }
 }

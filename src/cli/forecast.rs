@@ -22,7 +22,8 @@ Example:
   chaos compare fleet --vary 'producers.*.count=300,600,1200' --repeat 1 --out results/fleet
   chaos forecast results/fleet --clients 50000 --max-age 5m")]
 pub(super) struct Arguments {
-    /// Directories of runs, comparisons or capacity searches of one plan, with at least two client counts
+    /// Directories of runs, comparisons or capacity searches of one plan, with at least two client
+    /// counts
     #[arg(value_name = "DIR", required = true)]
     folders: Vec<PathBuf>,
     /// The size of the fleet
@@ -40,8 +41,14 @@ pub(super) struct Arguments {
 }
 
 fn max_age(text: &str) -> Result<i64, &'static str> {
-    let age = text.parse().map(Duration::from_millis).or_else(|_| units::duration(text)).ok();
-    age.and_then(|age| age.as_millis().try_into().ok()).filter(|ms| *ms > 0).ok_or("expected milliseconds, or a duration such as 30s or 5m")
+    let age = text
+        .parse()
+        .map(Duration::from_millis)
+        .or_else(|_| units::duration(text))
+        .ok();
+    age.and_then(|age| age.as_millis().try_into().ok())
+        .filter(|ms| *ms > 0)
+        .ok_or("expected milliseconds, or a duration such as 30s or 5m")
 }
 
 /// The directory's runs, or the directory itself.
@@ -51,13 +58,23 @@ fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if !runs.is_dir() {
         return Ok(vec![folder.components().collect()]);
     }
-    let paths: Vec<PathBuf> =
-        runs.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()).with_context(unreadable)?;
+    let paths: Vec<PathBuf> = runs
+        .read_dir()
+        .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect())
+        .with_context(unreadable)?;
     Ok(paths.into_iter().filter(|path| path.is_dir()).collect())
 }
 
-pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
+pub(super) fn run(
+    arguments: &Arguments,
+    out: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<Exit> {
+    let folders: Vec<Vec<PathBuf>> = arguments
+        .folders
+        .iter()
+        .map(|folder| runs_in(folder))
+        .collect::<Result<_, _>>()?;
     let mut runs = Vec::new();
     let mut excluded = Vec::new();
     for folder in folders.into_iter().flatten().collect_tree::<BTreeSet<_>>() {
@@ -69,8 +86,17 @@ pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> a
         }
     }
     let with_excluded = |why: String| UsageError([&[why][..], &excluded].concat().join("\n  "));
-    let mut projection = Projection::of(runs, arguments.clients, arguments.max_age).map_err(with_excluded)?;
+    let mut projection =
+        Projection::of(runs, arguments.clients, arguments.max_age).map_err(with_excluded)?;
     projection.warnings.extend(excluded);
-    write!(out, "{}", if arguments.json { report::json(&projection) } else { report::text(&projection, Style { colour }) })?;
+    write!(
+        out,
+        "{}",
+        if arguments.json {
+            report::json(&projection)
+        } else {
+            report::text(&projection, Style { colour })
+        }
+    )?;
     Ok(Exit::Success)
 }

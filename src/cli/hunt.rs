@@ -38,8 +38,10 @@ Examples:
   chaos hunt --feed orders --bootstrap staging:9092 -- python consumer.py
   chaos hunt --feed orders --resume results/my-hunt -- python consumer.py
 
-The application gets the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in its arguments.
-With --bootstrap, no fault changes the cluster, and the proxy keeps the application within topics and groups of its own.
+The application gets the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in its \
+                        arguments.
+With --bootstrap, no fault changes the cluster, and the proxy keeps the application within topics \
+                        and groups of its own.
 Ctrl-C reports the findings so far and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default: orders]
@@ -57,7 +59,9 @@ pub(super) struct Arguments {
     #[arg(long)]
     require_complete: bool,
     /// Run this many trials at once, if the application keeps no state outside Kafka
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = count::between(1, PARALLEL_MAX))]
+    #[arg(
+        long, value_name = "N", default_value_t = 1, value_parser = count::between(1, PARALLEL_MAX)
+    )]
     parallel: u8,
     /// A shell command that resets the application's outside state before each trial
     #[arg(long, value_name = "COMMAND")]
@@ -71,7 +75,12 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
     /// Random seed, which orders faults of equal rank and generates the input
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs()))]
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 1,
+        value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs())
+    )]
     seed: u64,
     /// Try the faults in random order, as a baseline for benchmarks
     #[arg(long, hide = true)]
@@ -103,7 +112,11 @@ pub(super) struct Arguments {
 
 fn time(text: &str) -> Result<Duration, String> {
     let time = units::duration(text).map_err(|error| format!("{error}; {}", error.hint()))?;
-    if time.is_zero() { Err("write a duration such as 10m".to_owned()) } else { Ok(time) }
+    if time.is_zero() {
+        Err("write a duration such as 10m".to_owned())
+    } else {
+        Ok(time)
+    }
 }
 
 /// `state.json`.
@@ -120,18 +133,34 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 }
 
 async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let has_outside_state = arguments.reset.is_some() || arguments.app.listen.is_some() || arguments.flows.has_command();
+    let has_outside_state = arguments.reset.is_some()
+        || arguments.app.listen.is_some()
+        || arguments.flows.has_command();
     if arguments.parallel > 1 && has_outside_state {
-        return Err(UsageError("with --reset, --source, --sink or --listen, trials run one at a time; remove --parallel".to_owned()).into());
+        return Err(UsageError(
+            "with --reset, --source, --sink or --listen, trials run one at a time; remove \
+             --parallel"
+                .to_owned(),
+        )
+        .into());
     }
     if arguments.flows.has_sink() && arguments.reset.is_none() {
-        return Err(UsageError("--sink would show the outputs of earlier trials; add --reset COMMAND to remove them".to_owned()).into());
+        return Err(UsageError(
+            "--sink would show the outputs of earlier trials; add --reset COMMAND to remove them"
+                .to_owned(),
+        )
+        .into());
     }
     // Invalid options must not leave a directory behind.
     let existing = arguments.cluster.connect().await?;
     let existing = existing.as_ref();
     let base = arguments.plan(existing, None, None, "")?;
-    let found = DryRun::of(&base.plan, crate::run::Site::of(existing), Permissions::default()).await?;
+    let found = DryRun::of(
+        &base.plan,
+        crate::run::Site::of(existing),
+        Permissions::default(),
+    )
+    .await?;
     if arguments.dry_run {
         return super::run::print_generated_plan(&mask_plan(&base.plan.source.text), found);
     }
@@ -141,19 +170,27 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let without_names = if arguments.app.has_own_certificate() {
         Some("DNS faults, because --certificate may not cover the brokers' names".to_owned())
     } else {
-        check_dns_faults().await.err().map(|error| format!("names, because {error}"))
+        check_dns_faults()
+            .await
+            .err()
+            .map(|error| format!("names, because {error}"))
     };
     let (folder, mut search) = match &arguments.resume {
         Some(folder) => (folder.clone(), resumed(folder, &plan)?),
         None => {
             let out = arguments.out.as_deref();
-            let folder = results_folder(out, NAME, &clock).map_err(|error| super::suite::folder_error(error, out))?;
+            let folder = results_folder(out, NAME, &clock)
+                .map_err(|error| super::suite::folder_error(error, out))?;
             let settings = Settings {
                 seed: arguments.seed,
                 may_scale: arguments.app.listen.is_none(),
                 is_random: arguments.random_order,
                 has_sasl: arguments.app.has_sasl(),
-                has_generated_certificate: base.plan.access.values().any(|access| access.has_generated_certificate),
+                has_generated_certificate: base
+                    .plan
+                    .access
+                    .values()
+                    .any(|access| access.has_generated_certificate),
                 may_use_names: without_names.is_none(),
                 is_existing_cluster: existing.is_some(),
             };
@@ -166,14 +203,20 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     }
     let series = Series::with_signals(screen, &clock)?;
     let save = |search: &Search, is_interrupted| {
-        let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
+        let state = State {
+            format: STATE_FORMAT,
+            plan: plan.clone(),
+            search,
+        };
         replace(&folder.join(STATE), &serde_json::to_string(&state)?)?;
         let mut summary = search.summary(is_interrupted);
         summary.not_judged.extend(without_names.clone());
         if arguments.require_complete {
             summary.require_complete();
         }
-        arguments.write_results(existing, &summary, &folder).map(|()| summary)
+        arguments
+            .write_results(existing, &summary, &folder)
+            .map(|()| summary)
     };
     let hunt = Hunt {
         plan: &|trial, namespace| arguments.plan(existing, Some(trial), Some(namespace), ""),
@@ -198,38 +241,68 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     if arguments.json {
         writeln!(out, "{}", serde_json::to_string_pretty(&summary)?)?;
     } else {
-        let text = report::text(&summary, &problems, &folder, globals.colours_on(&std::io::stdout()));
+        let text = report::text(
+            &summary,
+            &problems,
+            &folder,
+            globals.colours_on(&std::io::stdout()),
+        );
         writeln!(out, "{text}Report: {}", folder.join("hunt.html").display())?;
     }
-    arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &report::junit(&summary, &problems)))?;
+    arguments.junit.as_deref().map_or(Ok(()), |file| {
+        junit::write(file, &report::junit(&summary, &problems))
+    })?;
     Ok(Exit::from(summary.verdict))
 }
 
 fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     let path = folder.join(STATE);
-    let unusable = |why: String| UsageError(format!("cannot resume from {}: {why}", path.display()));
-    let text = std::fs::read_to_string(&path).map_err(|error| unusable(format!("{error}; name a directory written by `chaos hunt`")))?;
-    let state: State<Search> = serde_json::from_str(&text).map_err(|error| unusable(format!("{error}; start a new hunt")))?;
+    let unusable =
+        |why: String| UsageError(format!("cannot resume from {}: {why}", path.display()));
+    let text = std::fs::read_to_string(&path)
+        .map_err(|error| unusable(format!("{error}; name a directory written by `chaos hunt`")))?;
+    let state: State<Search> = serde_json::from_str(&text)
+        .map_err(|error| unusable(format!("{error}; start a new hunt")))?;
     if state.format != STATE_FORMAT || !state.search.is_consistent() {
-        return Err(unusable("it is damaged, or from a later release; start a new hunt".to_owned()));
+        return Err(unusable(
+            "it is damaged, or from a later release; start a new hunt".to_owned(),
+        ));
     }
-    if let Some((stored, given)) =
-        mask_plan(&state.plan).lines().chain([""]).zip(plan.lines().chain([""])).find(|(stored, given)| stored != given)
+    if let Some((stored, given)) = mask_plan(&state.plan)
+        .lines()
+        .chain([""])
+        .zip(plan.lines().chain([""]))
+        .find(|(stored, given)| stored != given)
     {
-        return Err(unusable(format!("that hunt had `{stored}` where this one has `{given}`; repeat its options and its command")));
+        return Err(unusable(format!(
+            "that hunt had `{stored}` where this one has `{given}`; repeat its options and its \
+             command"
+        )));
     }
     Ok(state.search)
 }
 
 impl Arguments {
     /// `about` is empty except in the plan of a finding.
-    fn plan(&self, existing: Option<&Existing>, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
+    fn plan(
+        &self,
+        existing: Option<&Existing>,
+        trial: Option<&Trial>,
+        namespace: Option<&str>,
+        about: &str,
+    ) -> anyhow::Result<Parsed> {
         let mut app_keys = self.app.keys(trial.and_then(Trial::session));
-        app_keys.extend(trial.and_then(|trial| trial.grace).map(|grace| format!("grace = \"{}\"\n", show_duration(grace))));
+        app_keys.extend(
+            trial
+                .and_then(|trial| trial.grace)
+                .map(|grace| format!("grace = \"{}\"\n", show_duration(grace))),
+        );
         let feeds = self.flows.feeds();
         let flow_topics = self.flows.topics();
         let tables = self.flows.tables()?;
-        let (phases, faults) = trial.map(|trial| (trial.phases(), trial.tables())).unwrap_or_default();
+        let (phases, faults) = trial
+            .map(|trial| (trial.phases(), trial.tables()))
+            .unwrap_or_default();
         let options = Options {
             topics: &self.topic,
             feeds: &feeds,
@@ -241,40 +314,69 @@ impl Arguments {
             kafka: self.kafka.as_deref(),
             seed: Some(self.seed),
             existing: existing.map(|existing| &existing.additions),
-            trial: Some(TrialPlan { about, namespace, phases: &phases, faults: &faults }),
+            trial: Some(TrialPlan {
+                about,
+                namespace,
+                phases: &phases,
+                faults: &faults,
+            }),
             ..Options::default()
         };
         Ok(build("hunt.toml", options).map_err(PlanError::from)?)
     }
 
-    fn write_results(&self, existing: Option<&Existing>, summary: &Summary, folder: &Path) -> anyhow::Result<()> {
+    fn write_results(
+        &self,
+        existing: Option<&Existing>,
+        summary: &Summary,
+        folder: &Path,
+    ) -> anyhow::Result<()> {
         for finding in summary.findings.iter().chain(&summary.unconfirmed) {
-            let reset = if self.reset.is_some() { " Run the command of --reset first." } else { "" };
+            let reset = if self.reset.is_some() {
+                " Run the command of --reset first."
+            } else {
+                ""
+            };
             let about = format!("The application {}.{reset}", finding.description);
-            let plan = self.plan(existing, Some(&finding.reproduction), None, &about)?.plan;
+            let plan = self
+                .plan(existing, Some(&finding.reproduction), None, &about)?
+                .plan;
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }
-        for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {
+        for (name, count) in [
+            ("finding", summary.findings.len()),
+            ("unconfirmed", summary.unconfirmed.len()),
+        ] {
             for number in count + 1.. {
                 if std::fs::remove_file(folder.join(format!("{name}-{number}.toml"))).is_err() {
                     break;
                 }
             }
         }
-        replace(&folder.join("hunt.json"), &(serde_json::to_string_pretty(summary)? + "\n"))?;
+        replace(
+            &folder.join("hunt.json"),
+            &(serde_json::to_string_pretty(summary)? + "\n"),
+        )?;
         let problems = problems(summary, folder)?;
         replace(&folder.join("hunt.xml"), &report::junit(summary, &problems))?;
-        replace(&folder.join("hunt.html"), &report::html(summary, &problems, folder))
+        replace(
+            &folder.join("hunt.html"),
+            &report::html(summary, &problems, folder),
+        )
     }
 }
 
-/// A hunt can be resumed after its trials have been deleted. Their findings then have only the sentence in its state.
+/// A hunt can be resumed after its trials have been deleted. Their findings then have only the
+/// sentence in its state.
 fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems> {
     let mut problems = report::Problems::default();
     for finding in summary.findings.iter().chain(&summary.unconfirmed) {
-        let path = folder.join(report::trial_folder(finding.trial)).join("run.json");
+        let path = folder
+            .join(report::trial_folder(finding.trial))
+            .join("run.json");
         if path.exists() {
-            let mut add = || anyhow::Ok(problems.add(finding.trial, &std::fs::read_to_string(&path)?)?);
+            let mut add =
+                || anyhow::Ok(problems.add(finding.trial, &std::fs::read_to_string(&path)?)?);
             add().with_context(|| format!("cannot read {}", path.display()))?;
         }
     }
@@ -283,7 +385,8 @@ fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems
 
 /// A hunt that is killed leaves the former file or the new one.
 fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
-    files::replace(path, text.as_bytes(), WriteMode::Ordinary).with_context(|| format!("cannot write {}", path.display()))
+    files::replace(path, text.as_bytes(), WriteMode::Ordinary)
+        .with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]
@@ -291,9 +394,18 @@ mod tests {
     use super::*;
 
     fn released(file: &str) -> String {
-        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/released/0cbd7b34/hunt.tar.xz");
-        String::from_utf8(std::process::Command::new("tar").args(["-xJOf", archive, &format!("hunt/{file}")]).output().unwrap().stdout)
-            .unwrap()
+        let archive = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/data/released/0cbd7b34/hunt.tar.xz"
+        );
+        String::from_utf8(
+            std::process::Command::new("tar")
+                .args(["-xJOf", archive, &format!("hunt/{file}")])
+                .output()
+                .unwrap()
+                .stdout,
+        )
+        .unwrap()
     }
 
     #[test]
@@ -301,26 +413,48 @@ mod tests {
         let state: State<Search> = serde_json::from_str(&released(STATE)).unwrap();
         let summary = state.search.summary(false);
         let mut json = serde_json::to_value(&summary).unwrap();
-        json.as_object_mut().unwrap().retain(|field, _| !["faults_left", "time_left_ms", "warnings"].contains(&field.as_str()));
+        json.as_object_mut().unwrap().retain(|field, _| {
+            !["faults_left", "time_left_ms", "warnings"].contains(&field.as_str())
+        });
         // That release named each of the faults.
         let mut stored: serde_json::Value = serde_json::from_str(&released("hunt.json")).unwrap();
         let short = &summary.unconfirmed[0].description;
-        let long = std::mem::replace(&mut stored["unconfirmed"][0]["description"], short.as_str().into());
+        let long = std::mem::replace(
+            &mut stored["unconfirmed"][0]["description"],
+            short.as_str().into(),
+        );
         let long = long.as_str().unwrap();
-        assert_eq!(*short, format!("breaks the guarantee of a flow in a trial with {} faults", long.split("; ").count()));
+        assert_eq!(
+            *short,
+            format!(
+                "breaks the guarantee of a flow in a trial with {} faults",
+                long.split("; ").count()
+            )
+        );
         // It also marked two pairs whose second fault had never fired.
-        let mut xml = released("hunt.xml").replace(long, short).replace(r#"errors="16" skipped="255""#, r#"errors="0" skipped="271""#);
+        let mut xml = released("hunt.xml").replace(long, short).replace(
+            r#"errors="16" skipped="255""#,
+            r#"errors="0" skipped="271""#,
+        );
         for fault in stored["coverage"].as_array_mut().unwrap() {
             let description = fault["description"].as_str().unwrap().to_owned();
-            if fault["result"] == "unconfirmed" && ["same records", "same records is 2s late"].iter().any(|end| description.ends_with(end))
+            if fault["result"] == "unconfirmed"
+                && ["same records", "same records is 2s late"]
+                    .iter()
+                    .any(|end| description.ends_with(end))
             {
-                let case = |tag: &str, text: &str| format!("{description}\">\n      <{tag} message=\"{text}\">{text}</{tag}>");
+                let case = |tag: &str, text: &str| {
+                    format!("{description}\">\n      <{tag} message=\"{text}\">{text}</{tag}>")
+                };
                 xml = xml.replace(&case("error", "unconfirmed"), &case("skipped", "not tried"));
                 fault["result"] = "not_tried".into();
             }
         }
         // It made the case of each unconfirmed fault an error.
-        xml = xml.replace(r#"<error message="unconfirmed">unconfirmed</error>"#, r#"<skipped message="unconfirmed">unconfirmed</skipped>"#);
+        xml = xml.replace(
+            r#"<error message="unconfirmed">unconfirmed</error>"#,
+            r#"<skipped message="unconfirmed">unconfirmed</skipped>"#,
+        );
         stored["faults_tried"] = (38 - 2).into();
         stored["faults_not_tried"] = (255 + 2).into();
         assert_eq!(json, stored);

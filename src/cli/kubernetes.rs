@@ -29,7 +29,11 @@ pub(super) struct KubernetesArgs {
 
 impl KubernetesArgs {
     pub(super) fn target(&self) -> KubeTarget {
-        KubeTarget { kubeconfig: self.kubeconfig.clone(), context: self.context.clone(), namespace: self.namespace.clone() }
+        KubeTarget {
+            kubeconfig: self.kubeconfig.clone(),
+            context: self.context.clone(),
+            namespace: self.namespace.clone(),
+        }
     }
 }
 
@@ -47,7 +51,8 @@ pub(super) struct WorkerArgs {
     /// Where the workers run [default: local]
     #[arg(long, value_name = "PLACE", value_enum, requires = "workers")]
     on: Option<WorkerLocation>,
-    /// The pods' image: this version of chaos, with chaos as its entry point [default in a release archive: its published image]
+    /// The pods' image: this version of chaos, with chaos as its entry point [default in a release
+    /// archive: its published image]
     #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE")]
     worker_image: Option<String>,
     /// Each pod's CPU request [default: 1]
@@ -75,7 +80,11 @@ pub(super) struct WorkerArgs {
 
 impl WorkerArgs {
     /// `has_cluster` is true if pods can reach the brokers, or if nothing will be started.
-    pub(super) fn workers(&self, target: KubeTarget, has_cluster: bool) -> Result<Option<Workers>, UsageError> {
+    pub(super) fn workers(
+        &self,
+        target: KubeTarget,
+        has_cluster: bool,
+    ) -> Result<Option<Workers>, UsageError> {
         let usage = |text: &str| UsageError(text.to_owned());
         if self.on != Some(WorkerLocation::Kubernetes) {
             let options = [
@@ -86,30 +95,49 @@ impl WorkerArgs {
                 ("--worker-annotation", !self.worker_annotation.is_empty()),
                 ("--image-pull-secret", !self.image_pull_secret.is_empty()),
                 ("--schedule-within", self.schedule_within.is_some()),
-                ("--worker-image", self.worker_image.is_some() && std::env::var("CHAOS_WORKER_IMAGE").ok() != self.worker_image),
+                (
+                    "--worker-image",
+                    self.worker_image.is_some()
+                        && std::env::var("CHAOS_WORKER_IMAGE").ok() != self.worker_image,
+                ),
             ];
             return match options.iter().find(|(_, is_given)| *is_given) {
-                Some((option, _)) => Err(UsageError(format!("{option} applies to pods; add --workers N --on kubernetes"))),
+                Some((option, _)) => Err(UsageError(format!(
+                    "{option} applies to pods; add --workers N --on kubernetes"
+                ))),
                 None => Ok(self.workers.map(|count| Workers { count, job: None })),
             };
         }
         if !has_cluster {
-            return Err(usage("--on kubernetes requires --bootstrap: pods cannot reach a cluster that chaos starts on this machine"));
+            return Err(usage(
+                "--on kubernetes requires --bootstrap: pods cannot reach a cluster that chaos \
+                 starts on this machine",
+            ));
         }
         let image = worker_image(self.worker_image.as_deref(), RELEASED_WORKER_IMAGE);
         let job = JobSettings {
             target,
-            image: image
-                .ok_or_else(|| usage("--on kubernetes requires --worker-image: build the Dockerfile of chaos, and push the image"))?,
+            image: image.ok_or_else(|| {
+                usage(
+                    "--on kubernetes requires --worker-image: build the Dockerfile of chaos, and \
+                     push the image",
+                )
+            })?,
             pull_secrets: self.image_pull_secret.clone(),
             cpu: self.worker_cpu.clone().unwrap_or_else(|| "1".to_owned()),
-            memory: self.worker_memory.clone().unwrap_or_else(|| "1Gi".to_owned()),
+            memory: self
+                .worker_memory
+                .clone()
+                .unwrap_or_else(|| "1Gi".to_owned()),
             node_selector: self.node_selector.iter().cloned().collect_tree(),
             tolerations: self.toleration.clone(),
             annotations: self.worker_annotation.iter().cloned().collect_tree(),
             schedule_within: self.schedule_within.unwrap_or(Duration::from_secs(10)),
         };
-        Ok(self.workers.map(|count| Workers { count, job: Some(job) }))
+        Ok(self.workers.map(|count| Workers {
+            count,
+            job: Some(job),
+        }))
     }
 
     pub(super) fn is_given(&self) -> bool {
@@ -119,7 +147,11 @@ impl WorkerArgs {
 
 /// The first of the two images that is not blank.
 fn worker_image(given: Option<&str>, released: Option<&str>) -> Option<String> {
-    [given, released].into_iter().flatten().find(|image| !image.trim().is_empty()).map(str::to_owned)
+    [given, released]
+        .into_iter()
+        .flatten()
+        .find(|image| !image.trim().is_empty())
+        .map(str::to_owned)
 }
 
 pub(super) fn name(text: &str) -> Result<String, &'static str> {
@@ -128,28 +160,56 @@ pub(super) fn name(text: &str) -> Result<String, &'static str> {
 
 fn quantity(text: &str) -> Result<String, &'static str> {
     let number = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
-    let is_unit = ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti"].contains(&&text[number.len()..]);
+    let is_unit =
+        ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti"].contains(&&text[number.len()..]);
     let is_valid = is_unit && number.parse().is_ok_and(|number: f64| number > 0.0);
-    is_valid.then(|| text.to_owned()).ok_or("expected a Kubernetes quantity, such as 2, 500m, 512Mi or 2Gi")
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("expected a Kubernetes quantity, such as 2, 500m, 512Mi or 2Gi")
 }
 
 fn label(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').filter(|(key, _)| !key.trim().is_empty()).ok_or("expected KEY=VALUE, such as pool=load")?;
+    let (key, value) = text
+        .split_once('=')
+        .filter(|(key, _)| !key.trim().is_empty())
+        .ok_or("expected KEY=VALUE, such as pool=load")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
 fn toleration(text: &str) -> Result<Toleration, &'static str> {
-    let (taint, effect) = text.trim().split_once(':').map_or((text.trim(), None), |(taint, effect)| (taint, Some(effect)));
-    let (key, value) = taint.split_once('=').map_or((taint, None), |(key, value)| (key, Some(value)));
-    if key.is_empty() || effect.is_some_and(|effect| !["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect)) {
-        return Err("expected a taint such as pool=load:NoSchedule; the effects are NoSchedule, PreferNoSchedule and NoExecute");
+    let (taint, effect) = text
+        .trim()
+        .split_once(':')
+        .map_or((text.trim(), None), |(taint, effect)| (taint, Some(effect)));
+    let (key, value) = taint
+        .split_once('=')
+        .map_or((taint, None), |(key, value)| (key, Some(value)));
+    if key.is_empty()
+        || effect.is_some_and(|effect| {
+            !["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect)
+        })
+    {
+        return Err(
+            "expected a taint such as pool=load:NoSchedule; the effects are NoSchedule, \
+             PreferNoSchedule and NoExecute",
+        );
     }
-    Ok(Toleration { key: key.to_owned(), value: value.map(str::to_owned), effect: effect.map(str::to_owned) })
+    Ok(Toleration {
+        key: key.to_owned(),
+        value: value.map(str::to_owned),
+        effect: effect.map(str::to_owned),
+    })
 }
 
 #[test]
 fn the_released_worker_image_is_only_a_default() {
-    assert_eq!(worker_image(Some("own"), Some("released")).as_deref(), Some("own"));
-    assert_eq!(worker_image(Some(" "), Some("released")).as_deref(), Some("released"));
+    assert_eq!(
+        worker_image(Some("own"), Some("released")).as_deref(),
+        Some("own")
+    );
+    assert_eq!(
+        worker_image(Some(" "), Some("released")).as_deref(),
+        Some("released")
+    );
     assert_eq!(worker_image(None, Some("")), None);
 }

@@ -31,7 +31,8 @@ pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyh
     // Gives every command its full name, such as `chaos-plan-check`.
     program.build();
     if let Some(folder) = &args.out {
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot create directory {}", folder.display()))?;
+        std::fs::create_dir_all(folder)
+            .with_context(|| format!("cannot create directory {}", folder.display()))?;
         let count = write_all(&program, folder)?;
         writeln!(out, "wrote {count} pages to {}", folder.display())?;
         return Ok(Exit::Success);
@@ -40,8 +41,16 @@ pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyh
     for name in &args.command {
         let Some(subcommand) = command.find_subcommand(name) else {
             let known: Vec<&str> = command.get_subcommands().map(Command::get_name).collect();
-            let known = if known.is_empty() { "it has no subcommands".to_owned() } else { format!("expected one of {}", known.join(", ")) };
-            return Err(UsageError(format!("`{}` has no command `{name}`: {known}", full_name(command))).into());
+            let known = if known.is_empty() {
+                "it has no subcommands".to_owned()
+            } else {
+                format!("expected one of {}", known.join(", "))
+            };
+            return Err(UsageError(format!(
+                "`{}` has no command `{name}`: {known}",
+                full_name(command)
+            ))
+            .into());
         };
         command = subcommand;
     }
@@ -57,13 +66,19 @@ fn full_name(command: &Command) -> &str {
 /// Writes the pages of a command and its subcommands. Returns their number.
 fn write_all(command: &Command, folder: &Path) -> anyhow::Result<usize> {
     let file = folder.join(Man::new(command.clone()).get_filename());
-    std::fs::write(&file, page(command)?).with_context(|| format!("cannot write {}", file.display()))?;
-    command.get_subcommands().try_fold(1, |count, subcommand| Ok(count + write_all(subcommand, folder)?))
+    std::fs::write(&file, page(command)?)
+        .with_context(|| format!("cannot write {}", file.display()))?;
+    command.get_subcommands().try_fold(1, |count, subcommand| {
+        Ok(count + write_all(subcommand, folder)?)
+    })
 }
 
 fn page(command: &Command) -> std::io::Result<Vec<u8>> {
     let mut page = Vec::new();
     // Without `source`, the footer would show only the command name.
-    Man::new(command.clone()).source(concat!("chaos ", env!("CARGO_PKG_VERSION"))).manual("chaos").render(&mut page)?;
+    Man::new(command.clone())
+        .source(concat!("chaos ", env!("CARGO_PKG_VERSION")))
+        .manual("chaos")
+        .render(&mut page)?;
     Ok(page)
 }

@@ -1,6 +1,7 @@
 //! The command line, with one file per command. Only this module uses clap and anyhow, or prints.
 //!
-//! Commands only parse arguments and present results. Each returns an [`Exit`], or an error that is printed here with its causes.
+//! Commands only parse arguments and present results. Each returns an [`Exit`], or an error that is
+//! printed here with its causes.
 
 mod apps;
 mod bench;
@@ -74,7 +75,8 @@ pub fn main() -> ExitCode {
     if let Ok(program) = std::env::current_exe() {
         bounded::OWN_PROGRAM.get_or_init(|| program);
     }
-    if let [command, separator, location] = &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
+    if let [command, separator, location] =
+        &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
         && (command, separator) == (&"worker".into(), &"--".into())
     {
         return worker(&location.to_string_lossy());
@@ -85,11 +87,17 @@ pub fn main() -> ExitCode {
     open_files::raise();
     output::queue_panic_messages();
     let report = |error: anyhow::Error| {
-        write_error(&error, globals.painter_for(&std::io::stderr()), &mut Output::stderr()).expect("queueing a text cannot fail");
+        write_error(
+            &error,
+            globals.painter_for(&std::io::stderr()),
+            &mut Output::stderr(),
+        )
+        .expect("queueing a text cannot fail");
         exit_of(&error)
     };
     let Ok(outcome) = catch_unwind(AssertUnwindSafe(|| execute(arguments.command, globals))) else {
-        // The panic's message is still in the queue, and its code matters more than a failure to print.
+        // The panic's message is still in the queue, and its code matters more than a failure to
+        // print.
         let _ = output::finish(Exit::Environment);
         return ExitCode::from(PANIC_EXIT_CODE);
     };
@@ -108,7 +116,14 @@ fn parse_arguments() -> Arguments {
     let mut program = command_line();
     let matches = program
         .try_get_matches_from_mut(std::env::args_os())
-        .unwrap_or_else(|error| suggest::improve(error, &program, &Vec::from_iter(std::env::args_os().skip(1))).exit());
+        .unwrap_or_else(|error| {
+            suggest::improve(
+                error,
+                &program,
+                &Vec::from_iter(std::env::args_os().skip(1)),
+            )
+            .exit()
+        });
     Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut program).exit())
 }
 
@@ -144,7 +159,13 @@ Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment e
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct Globals {
     /// When to use colours (NO_COLOR is honoured with `auto`)
-    #[arg(long, global = true, value_enum, default_value = "auto", env = "CHAOS_COLOR")]
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        default_value = "auto",
+        env = "CHAOS_COLOR"
+    )]
     color: ColorArgument,
     /// Log to standard error: -v info, -vv debug, -vvv trace
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
@@ -204,18 +225,27 @@ impl Globals {
             ColorArgument::Always => ColourChoice::Always,
             ColorArgument::Never => ColourChoice::Never,
         };
-        choice.decide(std::env::var("NO_COLOR").ok().as_deref(), output.is_terminal())
+        choice.decide(
+            std::env::var("NO_COLOR").ok().as_deref(),
+            output.is_terminal(),
+        )
     }
 
     /// A painter with the colour setting for this output.
     pub(crate) fn painter_for(self, output: &impl IsTerminal) -> Painter {
-        Painter { enabled: self.colours_on(output) }
+        Painter {
+            enabled: self.colours_on(output),
+        }
     }
 
     fn screen(self, is_quiet: bool, clock: &Clock) -> Screen {
         let stderr = std::io::stderr();
         let can_redraw = stderr.is_terminal() && !console::is_dumb() && !self.is_verbose();
-        Screen::new(Style::suiting(is_quiet, can_redraw), self.colours_on(&stderr), clock.clone())
+        Screen::new(
+            Style::suiting(is_quiet, can_redraw),
+            self.colours_on(&stderr),
+            clock.clone(),
+        )
     }
 
     fn start_tracing(self) {
@@ -225,19 +255,27 @@ impl Globals {
             2 => tracing::Level::DEBUG,
             _ => tracing::Level::TRACE,
         };
-        let lines = tracing_subscriber::fmt().with_max_level(level).with_ansi(self.colours_on(&std::io::stderr()));
-        let subscriber = lines.with_writer(Output::log).log_internal_errors(false).finish();
-        // `init()` would also forward the `log` records of dependencies, which can contain credentials.
+        let lines = tracing_subscriber::fmt()
+            .with_max_level(level)
+            .with_ansi(self.colours_on(&std::io::stderr()));
+        let subscriber = lines
+            .with_writer(Output::log)
+            .log_internal_errors(false)
+            .finish();
+        // `init()` would also forward the `log` records of dependencies, which can contain
+        // credentials.
         tracing::subscriber::set_global_default(subscriber).expect("logging starts once");
     }
 
-    /// Whether logging is on. Progress is then printed as plain lines, so that the two do not overwrite each other.
+    /// Whether logging is on. Progress is then printed as plain lines, so that the two do not
+    /// overwrite each other.
     pub(crate) fn is_verbose(self) -> bool {
         self.verbose > 0
     }
 }
 
-/// One thread per core and few others, so that the program does not disturb what it measures. DNS lookups are the only blocking work.
+/// One thread per core and few others, so that the program does not disturb what it measures. DNS
+/// lookups are the only blocking work.
 fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(available_parallelism().map_or(1, usize::from))
@@ -260,7 +298,11 @@ fn worker(location: &str) -> ExitCode {
 
 fn exit_of_internal(outcome: Result<(), impl std::fmt::Display>) -> ExitCode {
     let failed = outcome.map_err(|error| writeln!(std::io::stderr(), "error: {error}"));
-    if failed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if failed.is_ok() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
@@ -269,8 +311,11 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let mut output = Output::stdout();
     let colours = globals.colours_on(&std::io::stdout());
     let exit = runtime.block_on(async {
-        // The parent may have left SIGCHLD ignored, which discards the exit status of every child. A handler replaces that for good.
-        drop(tokio::signal::unix::signal(tokio::signal::unix::SignalKind::child())?);
+        // The parent may have left SIGCHLD ignored, which discards the exit status of every child.
+        // A handler replaces that for good.
+        drop(tokio::signal::unix::signal(
+            tokio::signal::unix::SignalKind::child(),
+        )?);
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
             Command::Bench(arguments) => bench::run(arguments, globals).await,
@@ -281,13 +326,17 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
             Command::Forecast(arguments) => forecast::run(&arguments, &mut output, colours),
             Command::Watch(arguments) => watch::run(arguments, globals).await,
             Command::Plan(arguments) => plan::run(arguments, &mut output, colours),
-            Command::Report(arguments) => report::run(&arguments, &mut output, &mut Output::stderr(), colours),
+            Command::Report(arguments) => {
+                report::run(&arguments, &mut output, &mut Output::stderr(), colours)
+            }
             Command::Trace(arguments) => trace::run(arguments, &mut output, colours).await,
             Command::Cluster(arguments) => cluster::run(arguments, &mut output, colours).await,
             Command::Setup(arguments) => setup::run(&arguments, &mut output).await,
             Command::Doctor(arguments) => doctor::run(&arguments, &mut output, colours).await,
             Command::Clean(arguments) => clean::run(&arguments, &mut output).await,
-            Command::Completions(arguments) => completions::run(&arguments, command_line(), &mut output),
+            Command::Completions(arguments) => {
+                completions::run(&arguments, command_line(), &mut output)
+            }
             Command::Man(arguments) => man::run(&arguments, command_line(), &mut output),
         }
     });
@@ -306,18 +355,36 @@ fn kafka_version(text: &str) -> Result<String, String> {
 fn exit_of(error: &anyhow::Error) -> Exit {
     let is_usage = error.is::<PlanError>()
         || error.is::<VaryError>()
-        || error.downcast_ref::<CompareError>().is_some_and(CompareError::is_request_fault)
+        || error
+            .downcast_ref::<CompareError>()
+            .is_some_and(CompareError::is_request_fault)
         || error.is::<UsageError>()
-        || error.downcast_ref::<RunError>().is_some_and(RunError::is_request_fault)
-        || error.downcast_ref::<ClusterError>().is_some_and(ClusterError::is_request_fault);
-    if is_usage { Exit::Usage } else { Exit::Environment }
+        || error
+            .downcast_ref::<RunError>()
+            .is_some_and(RunError::is_request_fault)
+        || error
+            .downcast_ref::<ClusterError>()
+            .is_some_and(ClusterError::is_request_fault);
+    if is_usage {
+        Exit::Usage
+    } else {
+        Exit::Environment
+    }
 }
 
-fn write_error(error: &anyhow::Error, painter: Painter, out: &mut impl Write) -> std::io::Result<()> {
+fn write_error(
+    error: &anyhow::Error,
+    painter: Painter,
+    out: &mut impl Write,
+) -> std::io::Result<()> {
     if let Some(problems) = error.downcast_ref::<PlanError>() {
         return writeln!(out, "{}", problems.render(painter.enabled));
     }
-    let of_comparison = if let Some(CompareError::Vary(problems)) = error.downcast_ref() { Some(problems) } else { None };
+    let of_comparison = if let Some(CompareError::Vary(problems)) = error.downcast_ref() {
+        Some(problems)
+    } else {
+        None
+    };
     if let Some(problems) = error.downcast_ref::<VaryError>().or(of_comparison) {
         return writeln!(out, "{}", problems.render(painter.enabled));
     }

@@ -1,5 +1,6 @@
-//! The commands' standard output and standard error. A write only queues its text, so that a command's effect and exit code do not depend
-//! on the reader. [`finish`] waits for the reader, once the command has done everything else.
+//! The commands' standard output and standard error. A write only queues its text, so that a
+//! command's effect and exit code do not depend on the reader. [`finish`] waits for the reader,
+//! once the command has done everything else.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, ErrorKind, Write};
@@ -20,16 +21,25 @@ pub(super) struct Output {
 
 impl Output {
     pub(super) fn stdout() -> Self {
-        Self { printer: printer::stdout(), kind: Kind::Result }
+        Self {
+            printer: printer::stdout(),
+            kind: Kind::Result,
+        }
     }
 
     pub(super) fn stderr() -> Self {
-        Self { printer: printer::stderr(), kind: Kind::Message }
+        Self {
+            printer: printer::stderr(),
+            kind: Kind::Message,
+        }
     }
 
     /// For the lines of `--verbose`.
     pub(super) fn log() -> Self {
-        Self { printer: printer::stderr(), kind: Kind::Progress }
+        Self {
+            printer: printer::stderr(),
+            kind: Kind::Progress,
+        }
     }
 
     /// Whether a write has failed, as it does once the pipe is closed.
@@ -61,11 +71,15 @@ impl Write for Output {
     }
 }
 
-/// The standard panic hook writes directly, so a stalled reader would keep the panicking thread from cleaning up.
+/// The standard panic hook writes directly, so a stalled reader would keep the panicking thread
+/// from cleaning up.
 pub(super) fn queue_panic_messages() {
     let printer = printer::stderr();
     std::panic::set_hook(Box::new(|panic| {
-        let mut text = format!("thread '{}' {panic}\n", std::thread::current().name().unwrap_or("<unnamed>"));
+        let mut text = format!(
+            "thread '{}' {panic}\n",
+            std::thread::current().name().unwrap_or("<unnamed>")
+        );
         let backtrace = Backtrace::capture();
         if backtrace.status() == BacktraceStatus::Captured {
             text += &backtrace.to_string();
@@ -74,7 +88,8 @@ pub(super) fn queue_panic_messages() {
     }));
 }
 
-/// Waits until the results, warnings and errors are written, or a signal comes. An interrupted command does not wait for a stalled reader.
+/// Waits until the results, warnings and errors are written, or a signal comes. An interrupted
+/// command does not wait for a stalled reader.
 ///
 /// # Errors
 /// Standard output could not be written. A closed pipe, as with `head`, is no error.
@@ -93,21 +108,29 @@ pub(super) fn finish(exit: Exit) -> anyhow::Result<Exit> {
         }
     }
     match printer::stdout().failure() {
-        Some(error) if error.kind() != ErrorKind::BrokenPipe => anyhow::bail!("cannot write to standard output: {error}"),
+        Some(error) if error.kind() != ErrorKind::BrokenPipe => {
+            anyhow::bail!("cannot write to standard output: {error}")
+        }
         _ => Ok(exit),
     }
 }
 
 /// The command's signal handlers stay installed, so a signal no longer ends the process by itself.
 fn is_interrupted_while(is_waiting: impl Fn() -> bool) -> io::Result<bool> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let stop = Stop::default();
-        stop.listen_to_signals()?;
-        while is_waiting() {
-            if tokio::time::timeout(POLL_INTERVAL, stop.requested()).await.is_ok() {
-                return Ok(true);
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(async {
+            let stop = Stop::default();
+            stop.listen_to_signals()?;
+            while is_waiting() {
+                if tokio::time::timeout(POLL_INTERVAL, stop.requested())
+                    .await
+                    .is_ok()
+                {
+                    return Ok(true);
+                }
             }
-        }
-        Ok(false)
-    })
+            Ok(false)
+        })
 }

@@ -1,4 +1,5 @@
-//! `chaos plan check|show|schema|reference|list|new`: inspects and creates plans without running them.
+//! `chaos plan check|show|schema|reference|list|new`: inspects and creates plans without running
+//! them.
 
 mod list;
 mod new;
@@ -49,7 +50,8 @@ enum Command {
     Reference,
     /// List plans with their durations and descriptions
     List {
-        /// Directory that contains the plans [default: ./plans if it exists, otherwise the built-in plans]
+        /// Directory that contains the plans [default: ./plans if it exists, otherwise the built-in
+        /// plans]
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
         /// List the built-in plans, whose names work in place of a plan file
@@ -79,8 +81,14 @@ pub fn run(args: PlanArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<
             write!(out, "{}", reference::text())?;
             Ok(Exit::Success)
         }
-        Command::List { dir, built_in, json } => {
-            let dir = dir.or_else(|| Some(PathBuf::from("plans")).filter(|plans| !built_in && plans.is_dir()));
+        Command::List {
+            dir,
+            built_in,
+            json,
+        } => {
+            let dir = dir.or_else(|| {
+                Some(PathBuf::from("plans")).filter(|plans| !built_in && plans.is_dir())
+            });
             list::run(dir.as_deref(), json, out, colour)
         }
         Command::New(arguments) => new::run(&arguments, out),
@@ -101,7 +109,11 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
                 if !checked.warnings.is_empty() {
                     writeln!(out, "{}\n", checked.warnings.render(colour))?;
                 }
-                writeln!(out, "{path}: ok{}", counted(", ", checked.warnings.count(Severity::Warning), "warning"))?;
+                writeln!(
+                    out,
+                    "{path}: ok{}",
+                    counted(", ", checked.warnings.count(Severity::Warning), "warning")
+                )?;
             }
             Err(error) => {
                 exit = Exit::Usage;
@@ -109,7 +121,12 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
                 if let plan::PlanError::Invalid(problems) = error {
                     let errors = problems.count(Severity::Error);
                     let warnings = problems.count(Severity::Warning);
-                    writeln!(out, "\n{path}: {}{}", counted("", errors, "error"), counted(", ", warnings, "warning"))?;
+                    writeln!(
+                        out,
+                        "\n{path}: {}{}",
+                        counted("", errors, "error"),
+                        counted(", ", warnings, "warning")
+                    )?;
                 }
             }
         }
@@ -126,7 +143,11 @@ pub(super) fn print_notes(problems: &Problems) {
 
 /// For example `, 2 warnings`. Empty if `count` is 0.
 fn counted(before: &str, count: usize, noun: &str) -> String {
-    if count == 0 { String::new() } else { format!("{before}{}", crate::digits::counted(count, noun)) }
+    if count == 0 {
+        String::new()
+    } else {
+        format!("{before}{}", crate::digits::counted(count, noun))
+    }
 }
 
 fn show_plan(file: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {

@@ -1,4 +1,5 @@
-//! The options of `run` and `capacity` that select a plan, override its keys and choose where it runs.
+//! The options of `run` and `capacity` that select a plan, override its keys and choose where it
+//! runs.
 
 use std::path::{Path, PathBuf};
 
@@ -38,7 +39,11 @@ pub(super) struct PlanArgs {
 }
 
 /// The plan's text with the values of `--set`, and the paths that they set.
-pub(super) fn with_assignments(path: &Path, text: String, assignments: &[String]) -> anyhow::Result<(String, Vec<String>)> {
+pub(super) fn with_assignments(
+    path: &Path,
+    text: String,
+    assignments: &[String],
+) -> anyhow::Result<(String, Vec<String>)> {
     if assignments.is_empty() {
         return Ok((text, Vec::new()));
     }
@@ -52,30 +57,57 @@ pub(super) fn with_assignments(path: &Path, text: String, assignments: &[String]
 impl PlanArgs {
     /// A dry run needs no cluster that pods can reach.
     pub(super) fn workers(&self, is_dry: bool) -> Result<Option<Workers>, UsageError> {
-        self.workers.workers(self.cluster.kubernetes.target(), self.cluster.is_given() || is_dry)
+        self.workers.workers(
+            self.cluster.kubernetes.target(),
+            self.cluster.is_given() || is_dry,
+        )
     }
 
-    /// Loads the plan with the command line's overrides and those in `more`. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
+    /// Loads the plan with the command line's overrides and those in `more`. `--set` wins over
+    /// `--seed`, `--kafka` and `CHAOS_KAFKA`.
     pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
         let strict = Vec::from_iter(self.strict.then(|| "checks=strict".to_owned()));
         let path = &self.plan;
         let name = self.plan.display().to_string();
         let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
             let text = self.apps.text(path, brokers)?;
-            let creation =
-                [("auto.create.topics.enable", "true".to_owned()), ("default.replication.factor", brokers.unwrap_or(1).min(3).to_string())];
-            let creation =
-                creation.iter().filter(|_| self.auto_create_topics).map(|(name, value)| format!("cluster.config.\"{name}\"={value}"));
-            with_assignments(path, text, &[&Vec::from_iter(creation), &self.set, more, &strict].concat())
+            let creation = [
+                ("auto.create.topics.enable", "true".to_owned()),
+                (
+                    "default.replication.factor",
+                    brokers.unwrap_or(1).min(3).to_string(),
+                ),
+            ];
+            let creation = creation
+                .iter()
+                .filter(|_| self.auto_create_topics)
+                .map(|(name, value)| format!("cluster.config.\"{name}\"={value}"));
+            with_assignments(
+                path,
+                text,
+                &[&Vec::from_iter(creation), &self.set, more, &strict].concat(),
+            )
         };
         // The replication factor of `--create-topic` depends on the final number of brokers.
         let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
         let existing = self.cluster.connect().await?;
-        let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;
+        let (mut text, set) = with_overrides(Some(
+            existing
+                .as_ref()
+                .map_or(planned, |existing| existing.survey.brokers.len()),
+        ))?;
         if !set.is_empty() {
             text = config_files::embed(path, &text).map_err(PlanError::from)?;
         }
-        let mut checked = read_plan(existing.as_ref(), &if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text)?;
+        let mut checked = read_plan(
+            existing.as_ref(),
+            &if set.is_empty() {
+                name.clone()
+            } else {
+                format!("{name} with --set")
+            },
+            &text,
+        )?;
         checked.plan.source.path = name;
         let mut permissions = self.cluster.permissions(self.apps.allow_exec);
         permissions.programs |= self.apps.is_only_program(&checked.plan);
@@ -86,6 +118,10 @@ impl PlanArgs {
         if let Some(kafka) = self.kafka.clone().filter(|_| is_open("cluster.kafka")) {
             checked.plan.cluster.kafka = kafka;
         }
-        Ok(Prepared { checked, existing, permissions })
+        Ok(Prepared {
+            checked,
+            existing,
+            permissions,
+        })
     }
 }

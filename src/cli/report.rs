@@ -1,4 +1,5 @@
-//! `chaos report DIR...`: regenerates a run's summary and HTML report from its events. Also works for interrupted or killed runs.
+//! `chaos report DIR...`: regenerates a run's summary and HTML report from its events. Also works
+//! for interrupted or killed runs.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -33,22 +34,36 @@ pub(super) struct ReportArgs {
     view: ViewArgs,
 }
 
-/// Prints the summaries and writes the HTML reports, holding only one run in memory because long runs are large. The exit code reflects the
-/// worst verdict, so a report that cannot be written is only a warning.
+/// Prints the summaries and writes the HTML reports, holding only one run in memory because long
+/// runs are large. The exit code reflects the worst verdict, so a report that cannot be written is
+/// only a warning.
 ///
 /// # Errors
 /// If a directory has no readable events, or the output cannot be written.
-pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
+pub(super) fn run(
+    args: &ReportArgs,
+    out: &mut dyn Write,
+    warnings: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<Exit> {
     let mut exits = Vec::new();
     let mut suites = Vec::new();
     let mut files = Vec::new();
     for (at, dir) in args.dirs.iter().enumerate() {
         let run = Replay::read(dir)?;
         exits.push(Exit::from(run.findings().verdict));
-        if let Some(stored) = run.stored_verdict().filter(|stored| *stored != run.findings().verdict) {
+        if let Some(stored) = run
+            .stored_verdict()
+            .filter(|stored| *stored != run.findings().verdict)
+        {
             let stored = stored.word();
             let today = run.findings().verdict.word();
-            writeln!(warnings, "note: the run.json in {} has the verdict {stored}; by this version's rules it is {today}", dir.display())?;
+            writeln!(
+                warnings,
+                "note: the run.json in {} has the verdict {stored}; by this version's rules it is \
+                 {today}",
+                dir.display()
+            )?;
         }
         if args.junit.is_some() {
             suites.push(run.suite().render());
@@ -57,7 +72,15 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
             files.push(run.json()?);
         } else {
             let gap = if at == 0 { "" } else { "\n\n" };
-            write!(out, "{gap}{}", run.view(args.view.view(), !args.no_html && write_page(&run, warnings), colour))?;
+            write!(
+                out,
+                "{gap}{}",
+                run.view(
+                    args.view.view(),
+                    !args.no_html && write_page(&run, warnings),
+                    colour
+                )
+            )?;
         }
     }
     if let Some(file) = &args.junit {
@@ -66,9 +89,16 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     match &files[..] {
         [] => {}
         [file] => write!(out, "{file}")?,
-        _ => writeln!(out, "[\n{}\n]", joined(files.iter().map(|file| file.trim_end()), ",\n"))?,
+        _ => writeln!(
+            out,
+            "[\n{}\n]",
+            joined(files.iter().map(|file| file.trim_end()), ",\n")
+        )?,
     }
-    Ok(exits.into_iter().max_by_key(|exit| exit.code()).unwrap_or(Exit::Success))
+    Ok(exits
+        .into_iter()
+        .max_by_key(|exit| exit.code())
+        .unwrap_or(Exit::Success))
 }
 
 /// Writes the HTML report. Returns whether that succeeded.
@@ -76,7 +106,12 @@ fn write_page(run: &Replay, warnings: &mut dyn Write) -> bool {
     let written = run.write_page();
     if let Err(error) = &written {
         // A failure to write the warning cannot be reported.
-        let _ = writeln!(warnings, "warning: cannot update {} in {}: {error}", REPORT, run.folder().display());
+        let _ = writeln!(
+            warnings,
+            "warning: cannot update {} in {}: {error}",
+            REPORT,
+            run.folder().display()
+        );
     }
     written.is_ok()
 }
@@ -89,7 +124,13 @@ mod tests {
     use crate::report::replay::sample_run;
 
     fn args_for(dirs: &[&Path]) -> ReportArgs {
-        ReportArgs { view: ViewArgs::default(), dirs: dirs.iter().map(PathBuf::from).collect(), json: false, junit: None, no_html: false }
+        ReportArgs {
+            view: ViewArgs::default(),
+            dirs: dirs.iter().map(PathBuf::from).collect(),
+            json: false,
+            junit: None,
+            no_html: false,
+        }
     }
 
     /// The outcome, the output and the warnings.
@@ -97,11 +138,18 @@ mod tests {
         let mut out = Vec::new();
         let mut warnings = Vec::new();
         let exit = run(args, &mut out, &mut warnings, false);
-        (exit, String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap())
+        (
+            exit,
+            String::from_utf8(out).unwrap(),
+            String::from_utf8(warnings).unwrap(),
+        )
     }
 
     fn report(dirs: &[&Path], json: bool) -> (Exit, String) {
-        let (exit, out, warnings) = printed(&ReportArgs { json, ..args_for(dirs) });
+        let (exit, out, warnings) = printed(&ReportArgs {
+            json,
+            ..args_for(dirs)
+        });
         assert_eq!(warnings, "");
         (exit.unwrap(), out)
     }
@@ -116,7 +164,10 @@ mod tests {
         assert_eq!(report(&[&complete], false).0, Exit::Success);
         let (code, text) = report(&[&complete, &killed], false);
         assert_eq!(code, Exit::Interrupted);
-        assert!(text.contains("sample  PASS") && text.contains("sample  INTERRUPTED"), "{text}");
+        assert!(
+            text.contains("sample  PASS") && text.contains("sample  INTERRUPTED"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -127,8 +178,17 @@ mod tests {
         let stored = r#"{"verdict": "FAIL"}"#;
         std::fs::write(&file, stored).unwrap();
         let (exit, _, note) = printed(&args_for(&[root.path()]));
-        assert!(note.ends_with("has the verdict FAIL; by this version's rules it is PASS\n"), "{note}");
-        assert_eq!((exit.unwrap(), std::fs::read_to_string(file).unwrap().as_str()), (Exit::Success, stored));
+        assert!(
+            note.ends_with("has the verdict FAIL; by this version's rules it is PASS\n"),
+            "{note}"
+        );
+        assert_eq!(
+            (
+                exit.unwrap(),
+                std::fs::read_to_string(file).unwrap().as_str()
+            ),
+            (Exit::Success, stored)
+        );
     }
 
     /// Each run is printed before the next one is read, so that only one is in memory.
@@ -148,14 +208,25 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let file = root.path().join("junit.xml");
-        let (exit, out, _) = printed(&ReportArgs { junit: Some(file.clone()), no_html: true, ..args_for(&[root.path(); 2]) });
+        let (exit, out, _) = printed(&ReportArgs {
+            junit: Some(file.clone()),
+            no_html: true,
+            ..args_for(&[root.path(); 2])
+        });
         assert_eq!(exit.unwrap(), Exit::Success);
         assert!(out.contains("sample  PASS"));
         let text = std::fs::read_to_string(file).unwrap();
         assert_eq!(text.matches("<testsuite ").count(), 2, "{text}");
-        let args = ReportArgs { junit: Some(root.path().join("no/such/folder.xml")), no_html: true, ..args_for(&[root.path()]) };
+        let args = ReportArgs {
+            junit: Some(root.path().join("no/such/folder.xml")),
+            no_html: true,
+            ..args_for(&[root.path()])
+        };
         let error = printed(&args).0.unwrap_err().to_string();
-        assert!(error.contains("no/such/folder.xml") && error.contains("--junit"), "{error}");
+        assert!(
+            error.contains("no/such/folder.xml") && error.contains("--junit"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -165,7 +236,11 @@ mod tests {
         let page = root.path().join(REPORT);
         let write = |json, no_html| {
             let _ = std::fs::remove_file(&page);
-            let (exit, out, _) = printed(&ReportArgs { json, no_html, ..args_for(&[root.path()]) });
+            let (exit, out, _) = printed(&ReportArgs {
+                json,
+                no_html,
+                ..args_for(&[root.path()])
+            });
             (exit.unwrap(), out.contains("report.html"), page.exists())
         };
         assert_eq!(write(false, false), (Exit::Interrupted, true, true));
@@ -182,8 +257,15 @@ mod tests {
         std::fs::create_dir(root.path().join(REPORT)).unwrap();
         let (exit, out, warnings) = printed(&args_for(&[root.path()]));
         assert_eq!(exit.unwrap(), Exit::Success);
-        assert!(out.starts_with("sample  PASS") && !out.contains("report.html"), "{out}");
-        assert!(warnings.starts_with("warning: cannot update report.html in ") && warnings.contains("cannot replace"), "{warnings}");
+        assert!(
+            out.starts_with("sample  PASS") && !out.contains("report.html"),
+            "{out}"
+        );
+        assert!(
+            warnings.starts_with("warning: cannot update report.html in ")
+                && warnings.contains("cannot replace"),
+            "{warnings}"
+        );
     }
 
     #[test]
@@ -191,7 +273,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let one: serde_json::Value = serde_json::from_str(&report(&[root.path()], true).1).unwrap();
-        let two: serde_json::Value = serde_json::from_str(&report(&[root.path(), root.path()], true).1).unwrap();
+        let two: serde_json::Value =
+            serde_json::from_str(&report(&[root.path(), root.path()], true).1).unwrap();
         assert_eq!(one["verdict"], "PASS");
         assert_eq!(two, serde_json::json!([one, one]));
     }

@@ -1,4 +1,5 @@
-//! `chaos setup`: pulls or builds the Kafka image and builds the Java engine, without a checkout. Installs no packages.
+//! `chaos setup`: pulls or builds the Kafka image and builds the Java engine, without a checkout.
+//! Installs no packages.
 
 use std::io::Write;
 use std::path::Path;
@@ -21,11 +22,19 @@ Examples:
   chaos setup
   chaos setup --kafka 3.9.2 --no-java
 
-Pulls apache/kafka:VERSION. If that fails, or CHAOS_PULL is 0, builds chaos-kafka:VERSION from Maven artifacts, which needs Maven, JDK 17
-or 21 and a static BusyBox. The Java engine needs JDK 17 or later. Images that are up to date are kept.")]
+Pulls apache/kafka:VERSION. If that fails, or CHAOS_PULL is 0, builds chaos-kafka:VERSION from \
+                        Maven artifacts, which needs Maven, JDK 17
+or 21 and a static BusyBox. The Java engine needs JDK 17 or later. Images that are up to date are \
+                        kept.")]
 pub(super) struct SetupArgs {
     /// Kafka version to prepare
-    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", default_value = KAFKA_DEFAULT, value_parser = super::kafka_version)]
+    #[arg(
+        long,
+        value_name = "VERSION",
+        env = "CHAOS_KAFKA",
+        default_value = KAFKA_DEFAULT,
+        value_parser = super::kafka_version
+    )]
     kafka: String,
     /// Skip the Java engine, which only plans with `engine = "java"` need
     #[arg(long)]
@@ -36,7 +45,8 @@ pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result
     let stop = Stop::default();
     stop.listen_to_signals()?;
     let folder = TemporaryDirectory::create(None, Readers::User)?;
-    sources::extract(folder.path()).with_context(|| format!("cannot write to {}; check TMPDIR", folder.path().display()))?;
+    sources::extract(folder.path())
+        .with_context(|| format!("cannot write to {}; check TMPDIR", folder.path().display()))?;
     tokio::select! {
         prepared = prepare(args, folder.path(), out) => prepared.map(|()| Exit::Success),
         () = stop.requested() => Ok(Exit::Interrupted),
@@ -50,7 +60,9 @@ async fn prepare(args: &SetupArgs, folder: &Path, out: &mut dyn Write) -> anyhow
         Some(image) => image,
         None => {
             let [_, fallback] = image::candidates(kafka);
-            script(&daemon, &folder.join(sources::BUILD_KAFKA), &[kafka]).await.with_context(|| format!("cannot build {fallback}"))?;
+            script(&daemon, &folder.join(sources::BUILD_KAFKA), &[kafka])
+                .await
+                .with_context(|| format!("cannot build {fallback}"))?;
             fallback
         }
     };
@@ -58,13 +70,19 @@ async fn prepare(args: &SetupArgs, folder: &Path, out: &mut dyn Write) -> anyhow
     if !args.no_java {
         out.flush()?;
         let built = script(&daemon, &folder.join(sources::BUILD_JAVA), &[&image, kafka]).await;
-        built.context("cannot build the Java engine; all other plans run without it, and --no-java skips it")?;
+        built.context(
+            "cannot build the Java engine; all other plans run without it, and --no-java skips it",
+        )?;
     }
     Ok(())
 }
 
 /// `None`: the image must be built.
-async fn find_or_pull(daemon: &Daemon, kafka: &str, out: &mut dyn Write) -> anyhow::Result<Option<String>> {
+async fn find_or_pull(
+    daemon: &Daemon,
+    kafka: &str,
+    out: &mut dyn Write,
+) -> anyhow::Result<Option<String>> {
     let found = image::find(daemon, kafka).await?;
     if found.is_some() || std::env::var("CHAOS_PULL").is_ok_and(|value| value == "0") {
         return Ok(found);
@@ -74,7 +92,10 @@ async fn find_or_pull(daemon: &Daemon, kafka: &str, out: &mut dyn Write) -> anyh
     out.flush()?;
     match image::pull(daemon, kafka, image::PULL_TIMEOUT).await {
         Err(ClusterError::ImageMissing { reason, .. }) => {
-            writeln!(out, "cannot pull {official} ({reason}); building {fallback} instead")?;
+            writeln!(
+                out,
+                "cannot pull {official} ({reason}); building {fallback} instead"
+            )?;
             out.flush()?;
             Ok(None)
         }
@@ -82,7 +103,8 @@ async fn find_or_pull(daemon: &Daemon, kafka: &str, out: &mut dyn Write) -> anyh
     }
 }
 
-/// Terminates a script and its children when the command is interrupted. The script then removes its own files.
+/// Terminates a script and its children when the command is interrupted. The script then removes
+/// its own files.
 struct ProcessGroup(Option<Pid>);
 
 impl Drop for ProcessGroup {
@@ -98,8 +120,16 @@ impl Drop for ProcessGroup {
 async fn script(daemon: &Daemon, path: &Path, arguments: &[&str]) -> anyhow::Result<()> {
     // Through bash, because the temporary directory may be mounted `noexec`.
     let mut command = tokio::process::Command::new("bash");
-    command.arg(path).args(arguments).env("DOCKER_HOST", daemon.address()).env_remove("DOCKER_CONTEXT");
-    let mut child = command.stdin(Stdio::null()).process_group(0).spawn().context("cannot start bash")?;
+    command
+        .arg(path)
+        .args(arguments)
+        .env("DOCKER_HOST", daemon.address())
+        .env_remove("DOCKER_CONTEXT");
+    let mut child = command
+        .stdin(Stdio::null())
+        .process_group(0)
+        .spawn()
+        .context("cannot start bash")?;
     let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
     let status = child.wait().await?;
     group.0 = None;

@@ -18,7 +18,9 @@ use crate::plan::PlanError;
 use crate::plan::suite::{AppsFile, Options, build, why_without_isolation};
 use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{DryRun, Permissions, RunError, RunOptions, Series, Site, results_folder, run_suite};
+use crate::run::{
+    DryRun, Permissions, RunError, RunOptions, Series, Site, results_folder, run_suite,
+};
 
 const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
@@ -36,7 +38,8 @@ Examples:
   chaos suite --baseline results/main --tolerance outage.max=25% -- python my_service.py
   chaos suite --report results/my-suite --markdown
 
-Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run of all faults takes
+Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their \
+                        arguments. A run of all faults takes
 about 6 minutes for one application, and up to 8 if its consumer has a session timeout of 45 s.
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
@@ -45,7 +48,8 @@ pub(super) struct Arguments {
     topic: Vec<String>,
     #[command(flatten)]
     flows: FlowArgs,
-    /// Test the applications in this TOML file, which may also define topics, producers, flows, checks and helpers
+    /// Test the applications in this TOML file, which may also define topics, producers, flows,
+    /// checks and helpers
     #[arg(long, value_name = "FILE")]
     apps: Option<PathBuf>,
     /// Allow the commands and images in the --apps and --node-map files to run
@@ -53,10 +57,17 @@ pub(super) struct Arguments {
     allow_exec: bool,
     /// Inject only these faults or sets of faults, separated by commas [default: all]
     ///
-    /// The sets are all, cluster, app and coordinators. The faults are app-restart, app-kill, error-kill, app-scale, group-coord,
-    /// txn-coord, restart, kill, pause, election, black-hole, drop-ack, error, isolation and addresses. The sets dns, credentials and
-    /// slow, and the fault token-expiry, are not part of all.
-    #[arg(long, value_name = "NAME", hide_possible_values = true, value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
+    /// The sets are all, cluster, app and coordinators. The faults are app-restart, app-kill,
+    /// error-kill, app-scale, group-coord, txn-coord, restart, kill, pause, election, black-hole,
+    /// drop-ack, error, isolation and addresses. The sets dns, credentials and slow, and the fault
+    /// token-expiry, are not part of all.
+    #[arg(
+        long,
+        value_name = "NAME",
+        hide_possible_values = true,
+        value_delimiter = ',',
+        value_parser = PossibleValuesParser::new(crate::model::suite::words())
+    )]
     faults: Vec<String>,
     #[command(flatten)]
     app: CommandArgs,
@@ -70,13 +81,34 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
     /// Random seed of the first run; each further run adds 1 [default: 1]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs()))]
+    #[arg(
+        long,
+        value_name = "N",
+        value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs())
+    )]
     seed: Option<u64>,
     /// Directory for the results, new or empty [default: results/<UTC time>-suite]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Rebuild the scorecard from the runs in this directory instead of running anything
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "flow", "check", "faults", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
+    #[arg(
+        long,
+        value_name = "DIR",
+        conflicts_with_all = [
+            "topic",
+            "feed",
+            "flow",
+            "check",
+            "faults",
+            "apps",
+            "repeat",
+            "seed",
+            "out",
+            "dry_run",
+            "command",
+            "bootstrap"
+        ]
+    )]
     report: Option<PathBuf>,
     #[command(flatten)]
     gate: GateArgs,
@@ -106,7 +138,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let suite = async {
         let baseline = baseline(&arguments.gate)?;
         match &arguments.report {
-            Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, baseline.as_ref(), globals)),
+            Some(folder) => recorded_runs(folder)
+                .and_then(|runs| publish(folder, &runs, &arguments, baseline.as_ref(), globals)),
             None => measure(&arguments, baseline.as_ref(), globals).await,
         }
     };
@@ -114,19 +147,39 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 }
 
 fn baseline(gate: &GateArgs) -> Result<Option<Baseline>, UsageError> {
-    if let Some(name) = gate.tolerance.iter().map(|tolerance| tolerance.metric.name()).find(|name| !GATED_METRICS.contains(name)) {
-        return Err(UsageError(format!("--tolerance: the suite does not compare {name}; choose from {}", GATED_METRICS.join(", "))));
+    if let Some(name) = gate
+        .tolerance
+        .iter()
+        .map(|tolerance| tolerance.metric.name())
+        .find(|name| !GATED_METRICS.contains(name))
+    {
+        return Err(UsageError(format!(
+            "--tolerance: the suite does not compare {name}; choose from {}",
+            GATED_METRICS.join(", ")
+        )));
     }
     gate.read(|folder| Ok(subjects(&recorded_runs(folder)?)))
 }
 
-async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
+async fn measure(
+    arguments: &Arguments,
+    baseline: Option<&Baseline>,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
     let apps = read_apps(arguments)?;
     let existing = arguments.cluster.connect().await?;
-    if let Some(survey) = existing.as_ref().map(|existing| &existing.survey).filter(|survey| survey.brokers.len() < 3) {
+    if let Some(survey) = existing
+        .as_ref()
+        .map(|existing| &existing.survey)
+        .filter(|survey| survey.brokers.len() < 3)
+    {
         survey.require_all_brokers("the cluster lacks the three brokers that the suite needs")?;
         let brokers = survey.brokers.len();
-        return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
+        return Err(UsageError(format!(
+            "the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a \
+             plan"
+        ))
+        .into());
     }
     let app_keys = arguments.app.keys(None);
     let feeds = arguments.flows.feeds();
@@ -151,11 +204,17 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
     let text = mask_plan(&plan.source.text);
     if let Some(why) = why_without_isolation(options) {
-        writeln!(Output::stderr(), "warning: the fault `isolation`, which finds losses with acks=1, is left out: {why}")?;
+        writeln!(
+            Output::stderr(),
+            "warning: the fault `isolation`, which finds losses with acks=1, is left out: {why}"
+        )?;
     }
     if arguments.dry_run {
         let permissions = arguments.cluster.permissions(arguments.allow_exec);
-        return super::run::print_generated_plan(&text, DryRun::of(&plan, Site::of(existing.as_ref()), permissions).await?);
+        return super::run::print_generated_plan(
+            &text,
+            DryRun::of(&plan, Site::of(existing.as_ref()), permissions).await?,
+        );
     }
     crate::run::samples(&plan)?;
     crate::run::warnings(&plan)?;
@@ -169,11 +228,15 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let mut runs = Vec::new();
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
     // The command was typed by the user, or `--apps` has already required `--allow-exec`.
-    let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
+    let permissions = Permissions {
+        programs: true,
+        ..arguments.cluster.permissions(arguments.allow_exec)
+    };
     let first = RunOptions::new(&checked, Site::of(existing.as_ref()), permissions, None);
     let outcome = run_suite(&series, &first, arguments.repeat, folder, &mut runs).await;
     if runs.is_empty() && outcome.is_err() {
-        // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.
+        // Nothing was measured, so the same --out should work on the next attempt. A directory with
+        // other files stays.
         let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(folder));
         return outcome.map(|()| Exit::Environment);
     }
@@ -181,27 +244,44 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     runs.extend(missing.map(Run::missing));
     let exit = publish(folder, &runs, arguments, baseline, globals)?;
     outcome?;
-    Ok(if series.is_interrupted() { Exit::Interrupted } else { exit })
+    Ok(if series.is_interrupted() {
+        Exit::Interrupted
+    } else {
+        exit
+    })
 }
 
 fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageError> {
     let Some(path) = &arguments.apps else {
         if arguments.command.is_empty() {
-            return Err(UsageError("there is no application to test; use `chaos suite -- COMMAND` or --apps FILE".to_owned()));
+            return Err(UsageError(
+                "there is no application to test; use `chaos suite -- COMMAND` or --apps FILE"
+                    .to_owned(),
+            ));
         }
         return Ok(None);
     };
     let name = path.display().to_string();
     if !arguments.allow_exec {
-        return Err(UsageError(format!("{name} runs commands or images on this machine; review the file, then add --allow-exec")));
+        return Err(UsageError(format!(
+            "{name} runs commands or images on this machine; review the file, then add \
+             --allow-exec"
+        )));
     }
-    let text = crate::plan::read_text(path).map_err(|error| UsageError(format!("cannot read {name}: {error}")))?;
+    let text = crate::plan::read_text(path)
+        .map_err(|error| UsageError(format!("cannot read {name}: {error}")))?;
     Ok(Some((name, text)))
 }
 
 pub(super) fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error {
-    let Some(out) = out.filter(|_| error.is_request_fault()) else { return error.into() };
-    UsageError(format!("{} is not empty; --out needs a new or empty directory, with any --junit file outside it", out.display())).into()
+    let Some(out) = out.filter(|_| error.is_request_fault()) else {
+        return error.into();
+    };
+    UsageError(format!(
+        "{} is not empty; --out needs a new or empty directory, with any --junit file outside it",
+        out.display()
+    ))
+    .into()
 }
 
 fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
@@ -209,25 +289,42 @@ fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
     for number in (1..=RUNS_MAX).filter(|number| folder.join(Run::folder(*number)).is_dir()) {
         let path = folder.join(Run::folder(number)).join("run.json");
         runs.push(match fs::read_to_string(&path) {
-            Ok(json) => Run::parse(number, &json).map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?,
+            Ok(json) => Run::parse(number, &json)
+                .map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?,
             Err(error) if error.kind() == ErrorKind::NotFound => Run::missing(number),
-            Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
+            Err(error) => {
+                return Err(error).with_context(|| format!("cannot read {}", path.display()));
+            }
         });
     }
     if runs.is_empty() {
-        return Err(UsageError(format!("{} has no run-1; name a directory written by `chaos suite`", folder.display())).into());
+        return Err(UsageError(format!(
+            "{} has no run-1; name a directory written by `chaos suite`",
+            folder.display()
+        ))
+        .into());
     }
     Ok(runs)
 }
 
-fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
+fn publish(
+    folder: &Path,
+    runs: &[Run],
+    arguments: &Arguments,
+    baseline: Option<&Baseline>,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
     let scorecard = Scorecard::of(runs);
     let json = scorecard.json()?;
     let markdown = scorecard.markdown();
     let xml = scorecard.junit();
     let page = folder.join("scorecard.html");
     write_file(&page, &scorecard.html())?;
-    for (name, text) in [("scorecard.json", &json), ("scorecard.md", &markdown), ("scorecard.xml", &xml)] {
+    for (name, text) in [
+        ("scorecard.json", &json),
+        ("scorecard.md", &markdown),
+        ("scorecard.xml", &xml),
+    ] {
         write_file(&folder.join(name), text)?;
     }
     let mut out = Output::stdout();
@@ -236,10 +333,20 @@ fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<
     } else if arguments.markdown {
         write!(out, "{markdown}")?;
     } else {
-        writeln!(out, "{}\nReport: {}", scorecard.text(globals.colours_on(&std::io::stdout())), page.display())?;
+        writeln!(
+            out,
+            "{}\nReport: {}",
+            scorecard.text(globals.colours_on(&std::io::stdout())),
+            page.display()
+        )?;
     }
-    arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &xml))?;
-    baseline.map_or(Ok(Exit::from(scorecard.verdict())), |baseline| baseline.judge(&subjects(runs), arguments.json, arguments.markdown))
+    arguments
+        .junit
+        .as_deref()
+        .map_or(Ok(()), |file| junit::write(file, &xml))?;
+    baseline.map_or(Ok(Exit::from(scorecard.verdict())), |baseline| {
+        baseline.judge(&subjects(runs), arguments.json, arguments.markdown)
+    })
 }
 
 fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {

@@ -32,20 +32,52 @@ pub(super) struct Arguments {
 }
 
 fn length(text: &str) -> Result<Duration, &'static str> {
-    units::duration(text).ok().filter(|length| length.as_secs() >= 1).ok_or("expected a duration from 1s to 24h, such as 30m")
+    units::duration(text)
+        .ok()
+        .filter(|length| length.as_secs() >= 1)
+        .ok_or("expected a duration from 1s to 24h, such as 30m")
 }
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let prepare = async {
-        let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
+        let existing = arguments
+            .cluster
+            .connect()
+            .await?
+            .ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
         let text = canary::text(existing.survey.brokers.len(), arguments.duration);
-        let checked = plan::read(canary::PATH, &existing.additions.apply(&text)).map_err(PlanError::from)?;
-        anyhow::Ok(Prepared { checked, existing: Some(existing.for_one_run()), permissions: Permissions::default() })
+        let checked =
+            plan::read(canary::PATH, &existing.additions.apply(&text)).map_err(PlanError::from)?;
+        anyhow::Ok(Prepared {
+            checked,
+            existing: Some(existing.for_one_run()),
+            permissions: Permissions::default(),
+        })
     };
     if arguments.dry_run {
         let prepared = prepare.await?;
-        let found = DryRun::of(&prepared.checked.plan, prepared.site(None), prepared.permissions).await?;
-        return print_dry_run(None, &KubeTarget::default(), &prepared, found, arguments.output.json, globals);
+        let found = DryRun::of(
+            &prepared.checked.plan,
+            prepared.site(None),
+            prepared.permissions,
+        )
+        .await?;
+        return print_dry_run(
+            None,
+            &KubeTarget::default(),
+            &prepared,
+            found,
+            arguments.output.json,
+            globals,
+        );
     }
-    execute(canary::PATH, prepare, &arguments.output, None, |_| {}, globals).await
+    execute(
+        canary::PATH,
+        prepare,
+        &arguments.output,
+        None,
+        |_| {},
+        globals,
+    )
+    .await
 }

@@ -49,10 +49,15 @@ impl<T: Micros> Micros for Option<T> {
     }
 }
 
-pub(crate) fn serialize<T: Micros, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<T: Micros, S: Serializer>(
+    value: &T,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     value.to_number().serialize(serializer)
 }
 
-pub(crate) fn deserialize<'de, T: Micros, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
+pub(crate) fn deserialize<'de, T: Micros, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
     T::Number::deserialize(deserializer).map(T::from_number)
 }

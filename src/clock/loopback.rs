@@ -1,4 +1,5 @@
-//! Lets a test combine tokio's paused time with loopback sockets, if both ends run on the test's runtime.
+//! Lets a test combine tokio's paused time with loopback sockets, if both ends run on the test's
+//! runtime.
 
 use std::cell::Cell;
 use std::net::UdpSocket;
@@ -7,14 +8,18 @@ use std::time::Duration;
 /// Rounds of socket I/O per virtual millisecond.
 const ROUNDS: usize = 8;
 
-/// Makes paused time advance 1 ms at a time, with socket I/O in between; otherwise tokio jumps to a request's timeout while the response
-/// is still in the kernel. Fake brokers call this. Sockets need `TCP_NODELAY`, because the kernel's timers run in real time.
+/// Makes paused time advance 1 ms at a time, with socket I/O in between; otherwise tokio jumps to a
+/// request's timeout while the response is still in the kernel. Fake brokers call this. Sockets
+/// need `TCP_NODELAY`, because the kernel's timers run in real time.
 pub(crate) fn pace_time() {
-    thread_local!(static PACER: Cell<Option<tokio::task::JoinHandle<()>>> = const { Cell::new(None) });
+    thread_local!(
+        static PACER: Cell<Option<tokio::task::JoinHandle<()>>> = const { Cell::new(None) }
+    );
     let pace = async {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         loop {
-            // Blocks until the kernel has delivered the loopback packets that were queued before this one.
+            // Blocks until the kernel has delivered the loopback packets that were queued before
+            // this one.
             socket.send_to(&[0], socket.local_addr().unwrap()).unwrap();
             socket.recv(&mut [0]).unwrap();
             for _ in 0..ROUNDS {
@@ -23,7 +28,9 @@ pub(crate) fn pace_time() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    PACER.replace(Some(tokio::spawn(pace))).inspect(tokio::task::JoinHandle::abort);
+    PACER
+        .replace(Some(tokio::spawn(pace)))
+        .inspect(tokio::task::JoinHandle::abort);
 }
 
 /// A loopback address that refuses connections as long as the socket lives.

@@ -1,4 +1,5 @@
-//! The connection to the container engine, with API version negotiation and timeouts. `address` locates the engine.
+//! The connection to the container engine, with API version negotiation and timeouts. `address`
+//! locates the engine.
 
 use std::time::Duration;
 
@@ -30,7 +31,10 @@ impl Daemon {
     /// [`ClusterError::EngineUnreachable`] if no engine responds.
     pub async fn connect() -> Result<Self, ClusterError> {
         let address = address::current(|name| std::env::var(name).ok())?;
-        address::check_transport(&address, std::env::var("DOCKER_TLS_VERIFY").is_ok_and(|value| !value.is_empty()))?;
+        address::check_transport(
+            &address,
+            std::env::var("DOCKER_TLS_VERIFY").is_ok_and(|value| !value.is_empty()),
+        )?;
         Self::connect_to(&address).await
     }
 
@@ -39,19 +43,35 @@ impl Daemon {
     /// # Errors
     /// [`ClusterError::EngineUnreachable`] if no engine responds there.
     pub(crate) async fn connect_to(address: &str) -> Result<Self, ClusterError> {
-        let unreachable = |reason| ClusterError::EngineUnreachable { address: address.to_owned(), reason };
+        let unreachable = |reason| ClusterError::EngineUnreachable {
+            address: address.to_owned(),
+            reason,
+        };
         let negotiate = async {
             // Without negotiation, an engine older than the client rejects every request.
-            let docker = Docker::connect_with_host(address)?.with_timeout(REQUEST_TIMEOUT).negotiate_version().await?;
+            let docker = Docker::connect_with_host(address)?
+                .with_timeout(REQUEST_TIMEOUT)
+                .negotiate_version()
+                .await?;
             let response = docker.version().await?;
             Ok::<_, Error>((docker, response))
         };
         let (docker, response) = tokio::time::timeout(CONNECT_TIMEOUT, negotiate)
             .await
-            .map_err(|_| unreachable(format!("no response within {} s", CONNECT_TIMEOUT.as_secs())))?
+            .map_err(|_| {
+                unreachable(format!(
+                    "no response within {} s",
+                    CONNECT_TIMEOUT.as_secs()
+                ))
+            })?
             .map_err(|error| unreachable(root_cause(&error)))?;
         let api_version = docker.client_version().to_string();
-        Ok(Self { docker, address: address.to_owned(), version: response.version.unwrap_or_default(), api_version })
+        Ok(Self {
+            docker,
+            address: address.to_owned(),
+            version: response.version.unwrap_or_default(),
+            api_version,
+        })
     }
 
     /// The engine's address, in `DOCKER_HOST` format.
@@ -74,7 +94,11 @@ impl Daemon {
     /// # Errors
     /// If the engine does not respond.
     pub(crate) async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
-        let info = self.docker.info().await.map_err(engine_error("report its total memory"))?;
+        let info = self
+            .docker
+            .info()
+            .await
+            .map_err(engine_error("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
@@ -87,27 +111,54 @@ impl Daemon {
     }
 
     /// Returns the engine's warnings.
-    pub(super) async fn create(&self, container: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
+    pub(super) async fn create(
+        &self,
+        container: &str,
+        request: ContainerCreateBody,
+    ) -> Result<Vec<String>, ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(container).build();
         let created = self.docker.create_container(Some(named), request).await;
-        created.map(|response| response.warnings).map_err(engine_error(format!("create the container {container}")))
+        created
+            .map(|response| response.warnings)
+            .map_err(engine_error(format!("create the container {container}")))
     }
 
     pub(super) async fn start(&self, container: &str) -> Result<(), ClusterError> {
-        self.docker.start_container(container, None).await.map_err(engine_error(format!("start the container {container}")))
+        self.docker
+            .start_container(container, None)
+            .await
+            .map_err(engine_error(format!("start the container {container}")))
     }
 
-    pub(super) async fn inspect(&self, container: &str) -> Result<ContainerInspectResponse, ClusterError> {
-        self.docker.inspect_container(container, None).await.map_err(engine_error(format!("inspect the container {container}")))
+    pub(super) async fn inspect(
+        &self,
+        container: &str,
+    ) -> Result<ContainerInspectResponse, ClusterError> {
+        self.docker
+            .inspect_container(container, None)
+            .await
+            .map_err(engine_error(format!("inspect the container {container}")))
     }
 
     /// Unpacks a tar archive in a container's root directory.
-    pub(super) async fn upload(&self, container: &str, archive: Vec<u8>) -> Result<(), ClusterError> {
-        let into = bollard::query_parameters::UploadToContainerOptionsBuilder::new().path("/").build();
-        // Send it as a stream: bollard logs complete request bodies, and this one may contain secrets.
+    pub(super) async fn upload(
+        &self,
+        container: &str,
+        archive: Vec<u8>,
+    ) -> Result<(), ClusterError> {
+        let into = bollard::query_parameters::UploadToContainerOptionsBuilder::new()
+            .path("/")
+            .build();
+        // Send it as a stream: bollard logs complete request bodies, and this one may contain
+        // secrets.
         let archive = bollard::body_stream(futures_util::stream::iter([archive.into()]));
-        let uploaded = self.client().upload_to_container(container, Some(into), archive).await;
-        uploaded.map_err(engine_error(format!("copy files into the container {container}")))
+        let uploaded = self
+            .client()
+            .upload_to_container(container, Some(into), archive)
+            .await;
+        uploaded.map_err(engine_error(format!(
+            "copy files into the container {container}"
+        )))
     }
 
     /// A client whose requests may take `extra` longer than usual.
@@ -122,12 +173,20 @@ pub(crate) async fn with_timeout<T>(
     action: &str,
     work: impl Future<Output = Result<T, ClusterError>>,
 ) -> Result<T, ClusterError> {
-    tokio::time::timeout(within, work).await.map_err(|_| ClusterError::EngineTooSlow { doing: action.to_owned(), within })?
+    tokio::time::timeout(within, work)
+        .await
+        .map_err(|_| ClusterError::EngineTooSlow {
+            doing: action.to_owned(),
+            within,
+        })?
 }
 
 pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let action = action.into();
-    move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
+    move |source| ClusterError::Engine {
+        doing: action,
+        source: Box::new(source),
+    }
 }
 
 /// `None` if the engine responds that the object does not exist.
@@ -154,17 +213,34 @@ mod tests {
     async fn the_api_version_is_negotiated_with_an_old_engine() {
         let engine = FakeEngine::start(|_| None);
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
-        assert_eq!((daemon.version(), daemon.api_version()), ("20.10.24", "1.41"));
+        assert_eq!(
+            (daemon.version(), daemon.api_version()),
+            ("20.10.24", "1.41")
+        );
         let requests = engine.requests();
-        assert_eq!(requests.len(), 2, "negotiated once, then asked for its version: {requests:?}");
-        assert!(requests.iter().all(|path| path == "/version" || path == "/v1.41/version"), "{requests:?}");
+        assert_eq!(
+            requests.len(),
+            2,
+            "negotiated once, then asked for its version: {requests:?}"
+        );
+        assert!(
+            requests
+                .iter()
+                .all(|path| path == "/version" || path == "/v1.41/version"),
+            "{requests:?}"
+        );
     }
 
     #[tokio::test]
     async fn a_missing_engine_error_names_the_address() {
-        let error = Daemon::connect_to("unix:///nowhere/engine.sock").await.unwrap_err();
+        let error = Daemon::connect_to("unix:///nowhere/engine.sock")
+            .await
+            .unwrap_err();
         let text = error.to_string();
-        assert!(text.contains("unix:///nowhere/engine.sock") && text.contains("systemctl start docker"), "{text}");
+        assert!(
+            text.contains("unix:///nowhere/engine.sock") && text.contains("systemctl start docker"),
+            "{text}"
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -173,6 +249,9 @@ mod tests {
         let _listener = tokio::net::UnixListener::bind(folder.path().join("engine.sock")).unwrap();
         let address = format!("unix://{}", folder.path().join("engine.sock").display());
         let error = Daemon::connect_to(&address).await.unwrap_err();
-        assert!(error.to_string().contains("no response within 10 s"), "{error}");
+        assert!(
+            error.to_string().contains("no response within 10 s"),
+            "{error}"
+        );
     }
 }

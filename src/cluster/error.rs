@@ -14,7 +14,8 @@ pub enum ClusterError {
     NoSuchNode(BrokerId),
     /// No container engine responds.
     #[error(
-        "cannot reach a container engine at {address}: {reason}\n  {}; `chaos doctor` checks the other prerequisites",
+        "cannot reach a container engine at {address}: {reason}\n  {}; `chaos doctor` checks the \
+         other prerequisites",
         engine_hint(reason)
     )]
     EngineUnreachable {
@@ -24,7 +25,11 @@ pub enum ClusterError {
         reason: String,
     },
     /// The current Docker context cannot be resolved to an engine address.
-    #[error("cannot read the Docker context in {}: {reason}\n  select one with `docker context use`, or set DOCKER_HOST", path.display())]
+    #[error(
+        "cannot read the Docker context in {}: {reason}\n  select one with `docker context use`, \
+         or set DOCKER_HOST",
+        path.display()
+    )]
     Context {
         /// The configuration file.
         path: PathBuf,
@@ -33,7 +38,8 @@ pub enum ClusterError {
     },
     /// The engine is not on this machine.
     #[error(
-        "cannot use the container engine at {address}: {reason}\n  run chaos on the engine's machine, or set DOCKER_HOST to a local socket"
+        "cannot use the container engine at {address}: {reason}\n  run chaos on the engine's \
+         machine, or set DOCKER_HOST to a local socket"
     )]
     RemoteEngine {
         /// The engine's address.
@@ -50,7 +56,10 @@ pub enum ClusterError {
         source: Box<bollard::errors::Error>,
     },
     /// A request to the engine timed out.
-    #[error("the container engine did not {doing} within {} s; check it with `chaos doctor`", within.as_secs())]
+    #[error(
+        "the container engine did not {doing} within {} s; check it with `chaos doctor`",
+        within.as_secs()
+    )]
     EngineTooSlow {
         /// The action, worded to follow "did not".
         doing: String,
@@ -68,7 +77,10 @@ pub enum ClusterError {
         because: String,
     },
     /// A command in a node's network namespace failed.
-    #[error("`{command}` failed in the network namespace of node {node} with exit code {code}: {}", output.trim())]
+    #[error(
+        "`{command}` failed in the network namespace of node {node} with exit code {code}: {}",
+        output.trim()
+    )]
     CommandFailed {
         /// Node ID.
         node: BrokerId,
@@ -81,8 +93,9 @@ pub enum ClusterError {
     },
     /// No image of this Kafka version exists locally or can be pulled.
     #[error(
-        "no image for Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} exists locally, and the pull failed \
-         ({reason})\n  build one with: chaos setup --kafka {version}"
+        "no image for Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} \
+         exists locally, and the pull failed ({reason})\n  build one with: chaos setup --kafka \
+         {version}"
     )]
     ImageMissing {
         /// The Kafka version.
@@ -92,8 +105,9 @@ pub enum ClusterError {
     },
     /// Too few free ports in the range that clusters may use.
     #[error(
-        "{wanted} free ports are needed on 127.0.0.1 between {first} and {last}, but only {found} are available\n  `chaos clean` \
-         removes orphaned clusters; `chaos cluster status` lists running ones"
+        "{wanted} free ports are needed on 127.0.0.1 between {first} and {last}, but only {found} \
+         are available\n  `chaos clean` removes orphaned clusters; `chaos cluster status` lists \
+         running ones"
     )]
     NoFreePorts {
         /// Number of ports needed.
@@ -107,8 +121,9 @@ pub enum ClusterError {
     },
     /// The engine assigned too small a subnet to the run's network.
     #[error(
-        "the container engine assigned {subnets} to the network {network}, but a cluster needs an IPv4 subnet of /24 or larger\n  set \
-         `default-address-pools` in the container engine's configuration"
+        "the container engine assigned {subnets} to the network {network}, but a cluster needs an \
+         IPv4 subnet of /24 or larger\n  set `default-address-pools` in the container engine's \
+         configuration"
     )]
     TooFewAddresses {
         /// Network name.
@@ -117,7 +132,10 @@ pub enum ClusterError {
         subnets: String,
     },
     /// On every attempt, another program took a chosen port first.
-    #[error("another program took the ports chosen for the cluster {attempts} times in a row; last error: {message}")]
+    #[error(
+        "another program took the ports chosen for the cluster {attempts} times in a row; last \
+         error: {message}"
+    )]
     PortsTaken {
         /// Number of attempts.
         attempts: u32,
@@ -141,7 +159,9 @@ pub enum ClusterError {
         log: String,
     },
     /// The cluster did not become ready in time.
-    #[error("the cluster was not ready within {} s: {missing}\nnode logs:\n{log}", within.as_secs())]
+    #[error(
+        "the cluster was not ready within {} s: {missing}\nnode logs:\n{log}", within.as_secs()
+    )]
     NotReady {
         /// The timeout.
         within: Duration,
@@ -151,15 +171,19 @@ pub enum ClusterError {
         log: String,
     },
     /// The plan sets a property that chaos needs to connect the nodes. Exit code 2.
-    #[error("the property `{name}` is reserved because chaos uses it to connect the nodes; remove it from [cluster] config")]
+    #[error(
+        "the property `{name}` is reserved because chaos uses it to connect the nodes; remove it \
+         from [cluster] config"
+    )]
     ReservedProperty {
         /// Property name.
         name: String,
     },
-    /// The cluster has no brokers, no controllers, or more nodes than names and ports allow. Exit code 2.
+    /// The cluster has no brokers, no controllers, or more nodes than names and ports allow. Exit
+    /// code 2.
     #[error(
-        "cannot start a cluster of {brokers} brokers and {controllers} controllers: use at least 1 of each and at most {max} nodes in \
-         total"
+        "cannot start a cluster of {brokers} brokers and {controllers} controllers: use at least \
+         1 of each and at most {max} nodes in total"
     )]
     BadLayout {
         /// Requested number of brokers.
@@ -173,10 +197,17 @@ pub enum ClusterError {
     #[error("a cluster for run {0} already exists; remove it with: chaos cluster down {0}")]
     RunExists(String),
     /// The run ID is not valid in a host name. Exit code 2.
-    #[error("`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and ending with a letter or digit")]
+    #[error(
+        "`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and \
+         ending with a letter or digit"
+    )]
     BadRunId(String),
-    /// The cluster cannot be reused, because brokers may have been added, upgraded or moved. Exit code 2.
-    #[error("cluster {0} cannot be reset because brokers may have been added, upgraded or moved; use a new cluster for each run")]
+    /// The cluster cannot be reused, because brokers may have been added, upgraded or moved. Exit
+    /// code 2.
+    #[error(
+        "cluster {0} cannot be reset because brokers may have been added, upgraded or moved; use \
+         a new cluster for each run"
+    )]
     NotAsStarted(String),
     /// A certificate or password that the cluster needs is unavailable.
     #[error("cannot set up the cluster's {what}: {reason}")]
@@ -187,7 +218,10 @@ pub enum ClusterError {
         reason: String,
     },
     /// A secured cluster cannot be kept, because only this process has its secrets. Exit code 2.
-    #[error("a cluster with [cluster.security] cannot be kept: only the process that starts it has its passwords and keys")]
+    #[error(
+        "a cluster with [cluster.security] cannot be kept: only the process that starts it has \
+         its passwords and keys"
+    )]
     SecuredCannotStay,
     /// A local file could not be read or written.
     #[error("{}: {source}", path.display())]
@@ -199,7 +233,8 @@ pub enum ClusterError {
     },
     /// Containers of a run lack labels that this version of chaos writes.
     #[error(
-        "container {container} carries the label of run {run}, but its label {label} is missing or unreadable; remove it with: chaos cluster down {run}"
+        "container {container} carries the label of run {run}, but its label {label} is missing \
+         or unreadable; remove it with: chaos cluster down {run}"
     )]
     BadLabels {
         /// Run ID.
@@ -221,7 +256,10 @@ pub enum ClusterError {
         within: Duration,
     },
     /// The plan needs a capability that its runtime or cluster lacks. Exit code 2.
-    #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
+    #[error(
+        "the plan needs to {0}, which this cluster does not support; change the plan or use \
+         another cluster"
+    )]
     Unsupported(String),
     /// A cluster that chaos did not start cannot be reached, used or restored.
     #[error("{reason}")]
@@ -232,10 +270,16 @@ pub enum ClusterError {
         is_request_fault: bool,
     },
     /// The plan names a Kafka image, but `--allow-exec` was not given. Exit code 2.
-    #[error("the plan runs the image {0} on this machine; review it with `chaos plan show`, then add --allow-exec")]
+    #[error(
+        "the plan runs the image {0} on this machine; review it with `chaos plan show`, then add \
+         --allow-exec"
+    )]
     ImageNotAllowed(String),
     /// An image that the plan names neither exists locally nor can be pulled.
-    #[error("the image {image} does not exist locally, and the pull failed ({reason})\n  check its name, or run: docker pull {image}")]
+    #[error(
+        "the image {image} does not exist locally, and the pull failed ({reason})\n  check its \
+         name, or run: docker pull {image}"
+    )]
     OwnImageMissing {
         /// Image name.
         image: String,
@@ -250,7 +294,8 @@ pub enum ClusterError {
         /// The mismatch, worded to follow the image name.
         reason: String,
     },
-    /// ZooKeeper mode was requested for a version without it, for example through `--kafka`. Exit code 2.
+    /// ZooKeeper mode was requested for a version without it, for example through `--kafka`. Exit
+    /// code 2.
     #[error("Kafka {0} has no ZooKeeper mode; use Kafka 3.9, or remove `metadata` from [cluster]")]
     NoZooKeeperMode(String),
 }
@@ -265,25 +310,43 @@ fn engine_hint(reason: &str) -> &'static str {
 
 /// The root cause of an error. The top-level message of an HTTP client is only "client error".
 pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
-    std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
+    std::iter::successors(Some(error), |&error| error.source())
+        .last()
+        .unwrap_or(error)
+        .to_string()
 }
 
 impl ClusterError {
-    pub(super) fn refused(node: BrokerId, action: &'static str, because: impl Into<String>) -> Self {
-        Self::Refused { node, action, because: because.into() }
+    pub(super) fn refused(
+        node: BrokerId,
+        action: &'static str,
+        because: impl Into<String>,
+    ) -> Self {
+        Self::Refused {
+            node,
+            action,
+            because: because.into(),
+        }
     }
 
     /// An environment error on an existing cluster.
     pub(crate) fn unusable(reason: String) -> Self {
-        Self::Existing { reason, is_request_fault: false }
+        Self::Existing {
+            reason,
+            is_request_fault: false,
+        }
     }
 
     /// The plan or the command line does not fit an existing cluster.
     pub(crate) fn misuse(reason: String) -> Self {
-        Self::Existing { reason, is_request_fault: true }
+        Self::Existing {
+            reason,
+            is_request_fault: true,
+        }
     }
 
-    /// Whether the request is invalid (exit code 2), as opposed to an environment error (exit code 3).
+    /// Whether the request is invalid (exit code 2), as opposed to an environment error (exit code
+    /// 3).
     pub(crate) fn is_request_fault(&self) -> bool {
         matches!(
             self,
@@ -294,7 +357,10 @@ impl ClusterError {
                 | Self::NotAsStarted(_)
                 | Self::SecuredCannotStay
                 | Self::Unsupported(_)
-                | Self::Existing { is_request_fault: true, .. }
+                | Self::Existing {
+                    is_request_fault: true,
+                    ..
+                }
                 | Self::ImageNotAllowed(_)
                 | Self::WrongRelease { .. }
                 | Self::NoZooKeeperMode(_)
@@ -310,10 +376,21 @@ mod tests {
 
     #[test]
     fn a_missing_permission_is_not_mistaken_for_a_stopped_engine() {
-        for (errno, expected) in [(Errno::ACCESS, [true, false]), (Errno::CONNREFUSED, [false, true])] {
+        for (errno, expected) in [
+            (Errno::ACCESS, [true, false]),
+            (Errno::CONNREFUSED, [false, true]),
+        ] {
             let reason = root_cause(&std::io::Error::from(errno));
-            let text = ClusterError::EngineUnreachable { address: "unix:///engine.sock".to_owned(), reason }.to_string();
-            assert_eq!(["usermod -aG docker", "start it"].map(|hint| text.contains(hint)), expected, "{text}");
+            let text = ClusterError::EngineUnreachable {
+                address: "unix:///engine.sock".to_owned(),
+                reason,
+            }
+            .to_string();
+            assert_eq!(
+                ["usermod -aG docker", "start it"].map(|hint| text.contains(hint)),
+                expected,
+                "{text}"
+            );
         }
     }
 }

@@ -12,12 +12,22 @@ use super::daemon::{Daemon, engine_error, with_timeout};
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Daemon {
-    /// Returns the exit code and all output. Without `user`, the script runs as the container's user.
-    pub(super) async fn shell(&self, container: &str, user: Option<&str>, script: &str) -> Result<(i64, Vec<u8>), ClusterError> {
+    /// Returns the exit code and all output. Without `user`, the script runs as the container's
+    /// user.
+    pub(super) async fn shell(
+        &self,
+        container: &str,
+        user: Option<&str>,
+        script: &str,
+    ) -> Result<(i64, Vec<u8>), ClusterError> {
         let mut output = Vec::new();
         let action = format!("run a command in the container {container}");
-        let code =
-            with_timeout(SCRIPT_TIMEOUT, &action, self.stream_shell(container, user, script, &mut |chunk| output.extend(chunk))).await?;
+        let code = with_timeout(
+            SCRIPT_TIMEOUT,
+            &action,
+            self.stream_shell(container, user, script, &mut |chunk| output.extend(chunk)),
+        )
+        .await?;
         Ok((code, output))
     }
 
@@ -38,16 +48,30 @@ impl Daemon {
         };
         let client = self.client();
         let failed = || engine_error(format!("run a command in the container {container}"));
-        let id = client.create_exec(container, options).await.map_err(failed())?.id;
-        if let StartExecResults::Attached { mut output, .. } = client.start_exec(&id, None::<StartExecOptions>).await.map_err(failed())? {
+        let id = client
+            .create_exec(container, options)
+            .await
+            .map_err(failed())?
+            .id;
+        if let StartExecResults::Attached { mut output, .. } = client
+            .start_exec(&id, None::<StartExecOptions>)
+            .await
+            .map_err(failed())?
+        {
             while let Some(chunk) = output.next().await {
-                if let LogOutput::StdOut { message } | LogOutput::StdErr { message } | LogOutput::Console { message } =
-                    chunk.map_err(failed())?
+                if let LogOutput::StdOut { message }
+                | LogOutput::StdErr { message }
+                | LogOutput::Console { message } = chunk.map_err(failed())?
                 {
                     read(&message);
                 }
             }
         }
-        Ok(client.inspect_exec(&id).await.map_err(failed())?.exit_code.unwrap_or(-1))
+        Ok(client
+            .inspect_exec(&id)
+            .await
+            .map_err(failed())?
+            .exit_code
+            .unwrap_or(-1))
     }
 }

@@ -1,4 +1,5 @@
-//! A fake container engine for tests: a Unix socket that responds by request path and records the requests.
+//! A fake container engine for tests: a Unix socket that responds by request path and records the
+//! requests.
 
 use std::sync::{Arc, Mutex};
 
@@ -20,7 +21,9 @@ pub(super) struct FakeEngine {
 
 impl FakeEngine {
     /// Starts an engine with API 1.41.
-    pub(super) fn start(respond: impl Fn(&str) -> Option<(&'static str, String)> + Send + Sync + 'static) -> Self {
+    pub(super) fn start(
+        respond: impl Fn(&str) -> Option<(&'static str, String)> + Send + Sync + 'static,
+    ) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(folder.path().join("engine.sock")).unwrap();
         let requests = Arc::new(Mutex::new(Vec::new()));
@@ -35,7 +38,10 @@ impl FakeEngine {
     }
 
     pub(super) fn address(&self) -> String {
-        format!("unix://{}", self.folder.path().join("engine.sock").display())
+        format!(
+            "unix://{}",
+            self.folder.path().join("engine.sock").display()
+        )
     }
 
     /// The requested paths, in order.
@@ -58,13 +64,20 @@ async fn serve(stream: UnixStream, respond: Arc<Responder>, requests: Arc<Mutex<
         ("200 OK", VERSION.to_owned())
     } else if plain.starts_with("/v1.") {
         // A real engine responds like this to a client that is too new.
-        ("400 Bad Request", r#"{"message":"client version is too new. Maximum supported API version is 1.41"}"#.to_owned())
+        (
+            "400 Bad Request",
+            r#"{"message":"client version is too new. Maximum supported API version is 1.41"}"#
+                .to_owned(),
+        )
     } else {
         respond(plain).unwrap_or(("404 Not Found", r#"{"message":"no such thing"}"#.to_owned()))
     };
     requests.lock().unwrap().push(path);
     let length = body.len();
-    let response = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}");
+    let response = format!(
+        "HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: \
+         {length}\r\n\r\n{body}"
+    );
     // The client may have disconnected.
     let _ = stream.get_mut().write_all(response.as_bytes()).await;
 }

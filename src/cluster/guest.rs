@@ -1,7 +1,9 @@
-//! Client containers ("guests") that run next to a cluster's nodes. They carry the run's label, so they are removed with it.
+//! Client containers ("guests") that run next to a cluster's nodes. They carry the run's label, so
+//! they are removed with it.
 //!
-//! A guest uses the host network, so it reaches the brokers at the same addresses as this process. Its program must exit when its standard
-//! input closes, which happens when the [`Guest`] is dropped or this process dies. The engine then removes it, even if the cluster is kept.
+//! A guest uses the host network, so it reaches the brokers at the same addresses as this process.
+//! Its program must exit when its standard input closes, which happens when the [`Guest`] is
+//! dropped or this process dies. The engine then removes it, even if the cluster is kept.
 //! `engine::java` has the protocol.
 
 use std::collections::HashMap;
@@ -14,7 +16,9 @@ use std::time::Duration;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
-use bollard::query_parameters::{AttachContainerOptionsBuilder, KillContainerOptionsBuilder, WaitContainerOptionsBuilder};
+use bollard::query_parameters::{
+    AttachContainerOptionsBuilder, KillContainerOptionsBuilder, WaitContainerOptionsBuilder,
+};
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
@@ -52,7 +56,8 @@ pub(crate) struct GuestRequest {
 pub(crate) struct Guest {
     /// Its standard input.
     pub(crate) input: Pin<Box<dyn AsyncWrite + Send>>,
-    /// Its standard output and error. The stream ends when the guest exits, and the program blocks if it is not read.
+    /// Its standard output and error. The stream ends when the guest exits, and the program blocks
+    /// if it is not read.
     pub(crate) output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
     /// The handle for its exit and removal.
     pub(crate) end: GuestEnd,
@@ -69,23 +74,36 @@ pub(crate) enum GuestOutput {
 
 impl fmt::Debug for Guest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Guest").field("name", &self.end.remover.name).finish_non_exhaustive()
+        f.debug_struct("Guest")
+            .field("name", &self.end.remover.name)
+            .finish_non_exhaustive()
     }
 }
 
 impl GuestHost {
     pub(crate) fn new(daemon: Daemon, run: RunId) -> Self {
-        Self { daemon, run, prefix: String::new(), name_server: None }
+        Self {
+            daemon,
+            run,
+            prefix: String::new(),
+            name_server: None,
+        }
     }
 
     /// For a run that shares its cluster with others.
     pub(crate) fn within(self, namespace: Option<&str>) -> Self {
-        Self { prefix: namespace.unwrap_or_default().to_owned(), ..self }
+        Self {
+            prefix: namespace.unwrap_or_default().to_owned(),
+            ..self
+        }
     }
 
     /// Its guests use this name server in place of the engine's.
     pub(crate) fn resolving_with(self, server: Option<SocketAddr>) -> Self {
-        Self { name_server: server.map(|server| server.ip()), ..self }
+        Self {
+            name_server: server.map(|server| server.ip()),
+            ..self
+        }
     }
 
     /// The container engine.
@@ -93,8 +111,9 @@ impl GuestHost {
         &self.daemon
     }
 
-    /// Creates and starts a guest. A failure leaves nothing behind. A cancellation may leave a container with the run's label, which is
-    /// removed with the run or, on a kept cluster, replaced by the next guest of that name.
+    /// Creates and starts a guest. A failure leaves nothing behind. A cancellation may leave a
+    /// container with the run's label, which is removed with the run or, on a kept cluster,
+    /// replaced by the next guest of that name.
     ///
     /// # Errors
     /// An engine error, for example if another process runs a guest with that name.
@@ -102,8 +121,9 @@ impl GuestHost {
         self.create(request, self.body(request), None).await
     }
 
-    /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
-    /// forwards signals, which a program with PID 1 would ignore by default.
+    /// Starts an application as a guest. `command` replaces the image's entry point and arguments,
+    /// unless it is empty. An init process forwards signals, which a program with PID 1 would
+    /// ignore by default.
     pub(crate) async fn start_application(
         &self,
         request: &GuestRequest,
@@ -124,42 +144,74 @@ impl GuestHost {
         body: ContainerCreateBody,
         files: Option<Vec<u8>>,
     ) -> Result<Guest, ClusterError> {
-        let name = self.run.clients_name(&format!("{}{}", self.prefix, request.group));
+        let name = self
+            .run
+            .clients_name(&format!("{}{}", self.prefix, request.group));
         self.remove_leftover(&name).await?;
         self.daemon.create(&name, body).await?;
-        let remover = GuestRemover { host: self.clone(), name };
+        let remover = GuestRemover {
+            host: self.clone(),
+            name,
+        };
         match self.start_created(&remover, files).await {
             Ok(guest) => Ok(guest),
             Err(error) => {
-                // Auto-removal applies only to containers that have run. If this fails too, the first error matters more.
+                // Auto-removal applies only to containers that have run. If this fails too, the
+                // first error matters more.
                 let _ = remover.remove().await;
                 Err(error)
             }
         }
     }
 
-    async fn start_created(&self, remover: &GuestRemover, files: Option<Vec<u8>>) -> Result<Guest, ClusterError> {
+    async fn start_created(
+        &self,
+        remover: &GuestRemover,
+        files: Option<Vec<u8>>,
+    ) -> Result<Guest, ClusterError> {
         let name = &remover.name;
         if let Some(files) = files {
             self.daemon.upload(name, files).await?;
         }
-        let streams = AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true).build();
-        let attached = self.daemon.client().attach_container(name, Some(streams)).await;
-        let AttachContainerResults { output, input } = attached.map_err(engine_error(format!("attach to the container {name}")))?;
+        let streams = AttachContainerOptionsBuilder::new()
+            .stream(true)
+            .stdin(true)
+            .stdout(true)
+            .stderr(true)
+            .build();
+        let attached = self
+            .daemon
+            .client()
+            .attach_container(name, Some(streams))
+            .await;
+        let AttachContainerResults { output, input } =
+            attached.map_err(engine_error(format!("attach to the container {name}")))?;
         let exit = self.exit_code(name);
         self.daemon.start(name).await?;
         let reading = format!("read from the container {name}");
         let output = output
             .try_filter_map(|chunk| std::future::ready(Ok(output_of(chunk))))
             .map_err(move |error| engine_error(reading.clone())(error));
-        Ok(Guest { input, output: output.boxed(), end: GuestEnd { remover: remover.clone(), exit } })
+        Ok(Guest {
+            input,
+            output: output.boxed(),
+            end: GuestEnd {
+                remover: remover.clone(),
+                exit,
+            },
+        })
     }
 
-    /// Removes a container of this name left by an earlier run on the same cluster. One owned by a live process may be about to start, so
-    /// it stays and causes a name conflict.
+    /// Removes a container of this name left by an earlier run on the same cluster. One owned by a
+    /// live process may be about to start, so it stays and causes a name conflict.
     async fn remove_leftover(&self, name: &str) -> Result<(), ClusterError> {
-        let Some(found) = if_exists(self.daemon.inspect(name).await)? else { return Ok(()) };
-        let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
+        let Some(found) = if_exists(self.daemon.inspect(name).await)? else {
+            return Ok(());
+        };
+        let labels = found
+            .config
+            .and_then(|config| config.labels)
+            .unwrap_or_default();
         match labels::owner_of(&labels).map(|owner| owner.liveness()) {
             Some(Liveness::Alive) => Ok(()),
             Some(Liveness::Dead) => self.remove(name, true).await,
@@ -170,14 +222,26 @@ impl GuestHost {
 
     async fn remove(&self, name: &str, force: bool) -> Result<(), ClusterError> {
         let doing = format!("remove the container {name}");
-        let removed = async { remove::container(&self.daemon, name, force).await.map(|_| ()).map_err(engine_error(doing.clone())) };
+        let removed = async {
+            remove::container(&self.daemon, name, force)
+                .await
+                .map(|_| ())
+                .map_err(engine_error(doing.clone()))
+        };
         with_timeout(REMOVE_TIMEOUT, &doing, removed).await
     }
 
-    /// Starts waiting before the container runs, because it is removed soon after it exits and can then no longer be queried.
+    /// Starts waiting before the container runs, because it is removed soon after it exits and can
+    /// then no longer be queried.
     fn exit_code(&self, name: &str) -> AbortOnDropHandle<Option<i64>> {
-        let condition = WaitContainerOptionsBuilder::new().condition("next-exit").build();
-        let mut waiting = self.daemon.client().wait_container(name, Some(condition)).boxed();
+        let condition = WaitContainerOptionsBuilder::new()
+            .condition("next-exit")
+            .build();
+        let mut waiting = self
+            .daemon
+            .client()
+            .wait_container(name, Some(condition))
+            .boxed();
         AbortOnDropHandle::new(tokio::spawn(async move {
             match waiting.next().await? {
                 Ok(ended) => Some(ended.status_code),
@@ -205,7 +269,10 @@ impl GuestHost {
                 dns: self.name_server.map(|server| vec![server.to_string()]),
                 auto_remove: Some(true),
                 // All output is read here, so the engine need not store it.
-                log_config: Some(HostConfigLogConfig { typ: Some("none".to_owned()), config: Some(HashMap::new()) }),
+                log_config: Some(HostConfigLogConfig {
+                    typ: Some("none".to_owned()),
+                    config: Some(HashMap::new()),
+                }),
                 ..HostConfig::default()
             }),
             ..ContainerCreateBody::default()
@@ -216,13 +283,19 @@ impl GuestHost {
 /// Lets the container read a directory of this machine, at the same path.
 pub(super) fn share(body: &mut ContainerCreateBody, directory: Option<&Path>) {
     if let Some(directory) = directory.map(Path::display) {
-        body.host_config.get_or_insert_default().binds.get_or_insert_default().push(format!("{directory}:{directory}:ro"));
+        body.host_config
+            .get_or_insert_default()
+            .binds
+            .get_or_insert_default()
+            .push(format!("{directory}:{directory}:ro"));
     }
 }
 
 fn output_of(chunk: LogOutput) -> Option<GuestOutput> {
     match chunk {
-        LogOutput::StdOut { message } | LogOutput::Console { message } => Some(GuestOutput::Out(message)),
+        LogOutput::StdOut { message } | LogOutput::Console { message } => {
+            Some(GuestOutput::Out(message))
+        }
         LogOutput::StdErr { message } => Some(GuestOutput::Err(message)),
         LogOutput::StdIn { .. } => None,
     }
@@ -258,28 +331,46 @@ impl GuestRemover {
     /// Sends a signal, such as `SIGTERM`.
     pub(crate) async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
-        self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
+        self.host
+            .daemon
+            .client()
+            .kill_container(&self.name, Some(options))
+            .await
+            .map_err(engine_error(format!("signal {}", self.name)))
     }
 
-    /// Sends the signal that `docker stop` would: the image's `STOPSIGNAL`, Compose's `stop_signal`, or else SIGTERM.
+    /// Sends the signal that `docker stop` would: the image's `STOPSIGNAL`, Compose's
+    /// `stop_signal`, or else SIGTERM.
     pub(crate) async fn send_stop_signal(&self) -> Result<(), ClusterError> {
         let container = self.host.daemon.inspect(&self.name).await?;
-        let own = container.config.and_then(|config| config.stop_signal).filter(|signal| !signal.is_empty());
+        let own = container
+            .config
+            .and_then(|config| config.stop_signal)
+            .filter(|signal| !signal.is_empty());
         self.signal(own.as_deref().unwrap_or("SIGTERM")).await
     }
 
-    /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
+    /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not
+    /// those of this machine.
     pub(crate) async fn pid(&self) -> Option<i32> {
         let container = self.host.daemon.inspect(&self.name).await.ok()?;
         let pid = i32::try_from(container.state?.pid?).ok()?;
-        tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.ok()?.contains(&container.id?).then_some(pid)
+        tokio::fs::read_to_string(format!("/proc/{pid}/cgroup"))
+            .await
+            .ok()?
+            .contains(&container.id?)
+            .then_some(pid)
     }
 
     /// Freezes or thaws all its processes.
     pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
         let client = self.host.daemon.client();
         let name = &self.name;
-        let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
+        let changed = if is_paused {
+            client.pause_container(name).await
+        } else {
+            client.unpause_container(name).await
+        };
         changed.map_err(engine_error(format!("pause or unpause {name}")))
     }
 
@@ -301,27 +392,54 @@ mod tests {
 
     /// An engine that creates containers but cannot attach to them.
     fn unattachable(path: &str) -> Option<(&'static str, String)> {
-        path.starts_with("/containers/create").then(|| ("201 Created", r#"{"Id":"c1","Warnings":[]}"#.to_owned()))
+        path.starts_with("/containers/create")
+            .then(|| ("201 Created", r#"{"Id":"c1","Warnings":[]}"#.to_owned()))
     }
 
     /// Like `unattachable`, with an existing container of that name that belongs to `owner`.
     fn with_a_container(path: &str, owner: &Owner) -> Option<(&'static str, String)> {
-        let labels = serde_json::to_string(&labels::of_run(&RunId::new("r1").unwrap(), owner)).unwrap();
+        let labels =
+            serde_json::to_string(&labels::of_run(&RunId::new("r1").unwrap(), owner)).unwrap();
         match path.split('?').next()? {
-            "/containers/chaos-r1-clients-steady/json" => Some(("200 OK", format!(r#"{{"Id":"c0","Config":{{"Labels":{labels}}}}}"#))),
+            "/containers/chaos-r1-clients-steady/json" => Some((
+                "200 OK",
+                format!(r#"{{"Id":"c0","Config":{{"Labels":{labels}}}}}"#),
+            )),
             "/containers/chaos-r1-clients-steady" => Some(("204 No Content", String::new())),
             _ => unattachable(path),
         }
     }
 
-    /// Starts a guest, which fails, and returns the request paths that mention it, without their common prefix.
+    /// Starts a guest, which fails, and returns the request paths that mention it, without their
+    /// common prefix.
     async fn requests_of_start(engine: &FakeEngine) -> Vec<String> {
-        let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
-        let request = GuestRequest { group: "steady".to_owned(), image: "any".to_owned(), environment: Vec::new() };
+        let host = GuestHost::new(
+            Daemon::connect_to(&engine.address()).await.unwrap(),
+            RunId::new("r1").unwrap(),
+        );
+        let request = GuestRequest {
+            group: "steady".to_owned(),
+            image: "any".to_owned(),
+            environment: Vec::new(),
+        };
         let error = host.start(&request).await.unwrap_err();
-        assert!(error.to_string().contains(&format!("attach to the container {NAME}")), "{error}");
-        let requests = engine.requests().into_iter().filter(|path| path.contains(NAME));
-        requests.map(|path| path.trim_start_matches("/v1.41").trim_start_matches("/containers/").to_owned()).collect()
+        assert!(
+            error
+                .to_string()
+                .contains(&format!("attach to the container {NAME}")),
+            "{error}"
+        );
+        let requests = engine
+            .requests()
+            .into_iter()
+            .filter(|path| path.contains(NAME));
+        requests
+            .map(|path| {
+                path.trim_start_matches("/v1.41")
+                    .trim_start_matches("/containers/")
+                    .to_owned()
+            })
+            .collect()
     }
 
     fn is_removal(path: &str, force: bool) -> bool {
@@ -332,13 +450,23 @@ mod tests {
     async fn a_guest_that_cannot_be_started_is_removed() {
         let requests = requests_of_start(&FakeEngine::start(unattachable)).await;
         assert_eq!(requests.len(), 4, "{requests:?}");
-        assert!(requests[0].ends_with("/json") && requests[1].starts_with("create?"), "{requests:?}");
-        assert!(requests[2].contains("/attach") && is_removal(&requests[3], true), "{requests:?}");
+        assert!(
+            requests[0].ends_with("/json") && requests[1].starts_with("create?"),
+            "{requests:?}"
+        );
+        assert!(
+            requests[2].contains("/attach") && is_removal(&requests[3], true),
+            "{requests:?}"
+        );
     }
 
     #[tokio::test]
     async fn a_container_gets_its_own_stop_signal() {
-        for (config, signal) in [(r#"{"StopSignal":"SIGINT"}"#, "SIGINT"), (r#"{"StopSignal":""}"#, "SIGTERM"), ("{}", "SIGTERM")] {
+        for (config, signal) in [
+            (r#"{"StopSignal":"SIGINT"}"#, "SIGINT"),
+            (r#"{"StopSignal":""}"#, "SIGTERM"),
+            ("{}", "SIGTERM"),
+        ] {
             let engine = FakeEngine::start(move |path| {
                 if path.contains("/kill") {
                     Some(("204 No Content", String::new()))
@@ -346,18 +474,41 @@ mod tests {
                     Some(("200 OK", format!(r#"{{"Id":"c0","Config":{config}}}"#)))
                 }
             });
-            let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
-            GuestRemover { host, name: NAME.to_owned() }.send_stop_signal().await.unwrap();
+            let host = GuestHost::new(
+                Daemon::connect_to(&engine.address()).await.unwrap(),
+                RunId::new("r1").unwrap(),
+            );
+            GuestRemover {
+                host,
+                name: NAME.to_owned(),
+            }
+            .send_stop_signal()
+            .await
+            .unwrap();
             let request = engine.requests().pop().unwrap();
-            assert!(request.ends_with(&format!("/{NAME}/kill?signal={signal}")), "{request}");
+            assert!(
+                request.ends_with(&format!("/{NAME}/kill?signal={signal}")),
+                "{request}"
+            );
         }
     }
 
     #[tokio::test]
     async fn a_leftover_container_is_removed_unless_its_owner_is_alive() {
-        let dead = FakeEngine::start(|path| with_a_container(path, &Owner { start_ticks: 1, ..Owner::current() }));
+        let dead = FakeEngine::start(|path| {
+            with_a_container(
+                path,
+                &Owner {
+                    start_ticks: 1,
+                    ..Owner::current()
+                },
+            )
+        });
         let requests = requests_of_start(&dead).await;
-        assert!(is_removal(&requests[1], true) && requests[2].starts_with("create?"), "{requests:?}");
+        assert!(
+            is_removal(&requests[1], true) && requests[2].starts_with("create?"),
+            "{requests:?}"
+        );
         let alive = FakeEngine::start(|path| with_a_container(path, &Owner::current()));
         let requests = requests_of_start(&alive).await;
         assert!(requests[1].starts_with("create?"), "{requests:?}");

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bollard::models::{ContainerSummary, ContainerSummaryStateEnum, Volume};
-use bollard::query_parameters::{ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder};
+use bollard::query_parameters::{
+    ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder,
+};
 
 use super::daemon::{Daemon, engine_error};
 use super::owner::Owner;
@@ -52,22 +54,35 @@ pub struct RunObjects {
 impl RunObjects {
     /// The Kafka containers, sorted by node ID.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &Container> {
-        self.containers.iter().filter(|container| container.labels.contains_key(labels::NODE))
+        self.containers
+            .iter()
+            .filter(|container| container.labels.contains_key(labels::NODE))
     }
 
     /// The containers that hold the nodes' addresses. There are none on the host network.
     pub(crate) fn anchors(&self) -> impl Iterator<Item = &Container> {
-        self.containers.iter().filter(|container| container.labels.contains_key(labels::ANCHOR_OF))
+        self.containers
+            .iter()
+            .filter(|container| container.labels.contains_key(labels::ANCHOR_OF))
     }
 
     fn label_maps(&self) -> impl Iterator<Item = &HashMap<String, String>> {
-        let others = self.networks.iter().chain(&self.volumes).map(|object| &object.labels);
-        self.containers.iter().map(|container| &container.labels).chain(others)
+        let others = self
+            .networks
+            .iter()
+            .chain(&self.volumes)
+            .map(|object| &object.labels);
+        self.containers
+            .iter()
+            .map(|container| &container.labels)
+            .chain(others)
     }
 
     /// The value of a label on any resource that has it.
     pub(crate) fn label(&self, name: &str) -> Option<&str> {
-        self.label_maps().find_map(|labels| labels.get(name)).map(String::as_str)
+        self.label_maps()
+            .find_map(|labels| labels.get(name))
+            .map(String::as_str)
     }
 
     /// The process that created the run; `None` if the labels do not identify it.
@@ -78,8 +93,14 @@ impl RunObjects {
 
     /// The ports on 127.0.0.1 that its containers use, including stopped ones.
     pub(crate) fn ports(&self) -> Vec<u16> {
-        let listed = self.containers.iter().filter_map(|container| container.labels.get(labels::PORTS));
-        listed.flat_map(|ports| ports.split(',')).filter_map(|port| port.parse().ok()).collect()
+        let listed = self
+            .containers
+            .iter()
+            .filter_map(|container| container.labels.get(labels::PORTS));
+        listed
+            .flat_map(|ports| ports.split(','))
+            .filter_map(|port| port.parse().ok())
+            .collect()
     }
 
     /// Whether the cluster is meant to outlive its owner.
@@ -105,14 +126,32 @@ pub async fn of_run(daemon: &Daemon, run: &str) -> Result<RunObjects, ClusterErr
     Ok(runs.remove(run).unwrap_or_default())
 }
 
-async fn list(daemon: &Daemon, label: String) -> Result<BTreeMap<String, RunObjects>, ClusterError> {
+async fn list(
+    daemon: &Daemon,
+    label: String,
+) -> Result<BTreeMap<String, RunObjects>, ClusterError> {
     let filters = HashMap::from([("label".to_owned(), vec![label])]);
-    let options = ListContainersOptionsBuilder::new().all(true).filters(&filters).build();
-    let containers = daemon.client().list_containers(Some(options)).await.map_err(engine_error("list containers"))?;
+    let options = ListContainersOptionsBuilder::new()
+        .all(true)
+        .filters(&filters)
+        .build();
+    let containers = daemon
+        .client()
+        .list_containers(Some(options))
+        .await
+        .map_err(engine_error("list containers"))?;
     let options = ListNetworksOptionsBuilder::new().filters(&filters).build();
-    let networks = daemon.client().list_networks(Some(options)).await.map_err(engine_error("list networks"))?;
+    let networks = daemon
+        .client()
+        .list_networks(Some(options))
+        .await
+        .map_err(engine_error("list networks"))?;
     let options = ListVolumesOptionsBuilder::new().filters(&filters).build();
-    let volumes = daemon.client().list_volumes(Some(options)).await.map_err(engine_error("list volumes"))?;
+    let volumes = daemon
+        .client()
+        .list_volumes(Some(options))
+        .await
+        .map_err(engine_error("list volumes"))?;
 
     let mut runs: BTreeMap<String, RunObjects> = BTreeMap::new();
     // Check the label again, in case the engine ignored the filter.
@@ -125,26 +164,43 @@ async fn list(daemon: &Daemon, label: String) -> Result<BTreeMap<String, RunObje
         let labels = network.labels.unwrap_or_default();
         if let (Some(run), Some(id)) = (labels.get(labels::RUN).cloned(), network.id) {
             let name = network.name.unwrap_or_default();
-            runs.entry(run).or_default().networks.push(Object { id, name, labels });
+            runs.entry(run)
+                .or_default()
+                .networks
+                .push(Object { id, name, labels });
         }
     }
     for Volume { name, labels, .. } in volumes.volumes.unwrap_or_default() {
         if let Some(run) = labels.get(labels::RUN).cloned() {
-            runs.entry(run).or_default().volumes.push(Object { id: name.clone(), name, labels });
+            runs.entry(run).or_default().volumes.push(Object {
+                id: name.clone(),
+                name,
+                labels,
+            });
         }
     }
     for run in runs.values_mut() {
-        run.containers.order_by_key(|container| (node_of(container), container.name.clone()));
+        run.containers
+            .order_by_key(|container| (node_of(container), container.name.clone()));
     }
     Ok(runs)
 }
 
 fn container_of(summary: ContainerSummary) -> Option<Container> {
-    let name = summary.names.unwrap_or_default().into_iter().next().unwrap_or_default();
+    let name = summary
+        .names
+        .unwrap_or_default()
+        .into_iter()
+        .next()
+        .unwrap_or_default();
     Some(Container {
         id: summary.id?,
         name: name.trim_start_matches('/').to_owned(),
-        state: summary.state.as_ref().map(ContainerSummaryStateEnum::to_string).unwrap_or_default(),
+        state: summary
+            .state
+            .as_ref()
+            .map(ContainerSummaryStateEnum::to_string)
+            .unwrap_or_default(),
         status: summary.status.unwrap_or_default(),
         created_s: summary.created.unwrap_or_default(),
         labels: summary.labels.unwrap_or_default(),
@@ -152,7 +208,11 @@ fn container_of(summary: ContainerSummary) -> Option<Container> {
 }
 
 fn node_of(container: &Container) -> i32 {
-    container.labels.get(labels::NODE).and_then(|node| node.parse().ok()).unwrap_or(i32::MAX)
+    container
+        .labels
+        .get(labels::NODE)
+        .and_then(|node| node.parse().ok())
+        .unwrap_or(i32::MAX)
 }
 
 #[cfg(test)]
@@ -191,12 +251,35 @@ mod tests {
         let runs = all(&daemon).await.unwrap();
         assert_eq!(runs.keys().collect::<Vec<_>>(), ["r1"]);
         let run = &runs["r1"];
-        let names: Vec<&str> = run.containers.iter().map(|container| container.name.as_str()).collect();
+        let names: Vec<&str> = run
+            .containers
+            .iter()
+            .map(|container| container.name.as_str())
+            .collect();
         assert_eq!(names, ["chaos-r1-1", "chaos-r1-2"]);
-        assert_eq!(run.networks.iter().map(|network| network.id.as_str()).collect::<Vec<_>>(), ["n2"]);
-        assert_eq!(run.volumes.iter().map(|volume| volume.id.as_str()).collect::<Vec<_>>(), ["chaos-r1-kept"]);
-        assert_eq!(run.ports(), [20_001, 20_003, 20_004], "a stopped node will want its ports again");
+        assert_eq!(
+            run.networks
+                .iter()
+                .map(|network| network.id.as_str())
+                .collect::<Vec<_>>(),
+            ["n2"]
+        );
+        assert_eq!(
+            run.volumes
+                .iter()
+                .map(|volume| volume.id.as_str())
+                .collect::<Vec<_>>(),
+            ["chaos-r1-kept"]
+        );
+        assert_eq!(
+            run.ports(),
+            [20_001, 20_003, 20_004],
+            "a stopped node will want its ports again"
+        );
         assert!(run.is_kept());
-        assert_eq!(of_run(&daemon, "other").await.unwrap(), RunObjects::default());
+        assert_eq!(
+            of_run(&daemon, "other").await.unwrap(),
+            RunObjects::default()
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Removes clusters orphaned by a killed `chaos`. It never touches resources that a live process owns, that are kept on purpose, or that
-//! lack our label.
+//! Removes clusters orphaned by a killed `chaos`. It never touches resources that a live process
+//! owns, that are kept on purpose, or that lack our label.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use super::inventory::{self, RunObjects};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, remove};
 
-/// Timeout for removing one orphan. It is short, because it delays a cluster start and longer waits rarely help.
+/// Timeout for removing one orphan. It is short, because it delays a cluster start and longer waits
+/// rarely help.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The janitor's classification of a cluster.
@@ -28,7 +29,8 @@ pub enum Fate {
 }
 
 impl Fate {
-    /// Whether a sweep removes it. A normal sweep removes only orphans; `all` adds kept clusters and those with an unknown owner.
+    /// Whether a sweep removes it. A normal sweep removes only orphans; `all` adds kept clusters
+    /// and those with an unknown owner.
     pub(crate) fn is_swept(self, all: bool) -> bool {
         match self {
             Self::Leftover => true,
@@ -51,7 +53,10 @@ impl Fate {
 /// Classifies one run's resources.
 #[must_use]
 pub fn fate_of(objects: &RunObjects) -> Fate {
-    decide(objects.is_kept(), objects.owner().as_ref().map(Owner::liveness))
+    decide(
+        objects.is_kept(),
+        objects.owner().as_ref().map(Owner::liveness),
+    )
 }
 
 /// A live owner takes precedence: a kept cluster is in use until the run that created it ends.
@@ -73,7 +78,8 @@ pub(crate) struct Sweep {
     pub(crate) left: Vec<(String, ClusterError)>,
 }
 
-/// Removes orphaned clusters. One that cannot be removed does not block the others, and stays for the next sweep.
+/// Removes orphaned clusters. One that cannot be removed does not block the others, and stays for
+/// the next sweep.
 ///
 /// # Errors
 /// If the engine cannot list the resources.
@@ -102,31 +108,58 @@ mod tests {
     async fn a_failed_removal_does_not_block_the_others() {
         let place = Place::current().to_label();
         let network = move |run: &str| {
-            let labels = [(labels::RUN, run), (labels::OWNER_PID, "4294967290"), (labels::OWNER_START, "7"), (labels::OWNER_PLACE, &place)];
-            let labels = labels.map(|(label, value)| format!(r#""{label}":"{value}""#)).join(",");
+            let labels = [
+                (labels::RUN, run),
+                (labels::OWNER_PID, "4294967290"),
+                (labels::OWNER_START, "7"),
+                (labels::OWNER_PLACE, &place),
+            ];
+            let labels = labels
+                .map(|(label, value)| format!(r#""{label}":"{value}""#))
+                .join(",");
             format!(r#"{{"Id":"{run}","Name":"{run}","Labels":{{{labels}}}}}"#)
         };
         let gone = std::sync::atomic::AtomicBool::new(false);
         let engine = FakeEngine::start(move |path| {
             let is_gone = gone.load(std::sync::atomic::Ordering::Relaxed);
-            let networks = if is_gone || path.contains("first") { vec!["first"] } else { vec!["first", "second"] };
-            let networks: Vec<_> = networks.into_iter().filter(|run| !path.contains("%3D") || path.contains(run)).map(&network).collect();
+            let networks = if is_gone || path.contains("first") {
+                vec!["first"]
+            } else {
+                vec!["first", "second"]
+            };
+            let networks: Vec<_> = networks
+                .into_iter()
+                .filter(|run| !path.contains("%3D") || path.contains(run))
+                .map(&network)
+                .collect();
             match path {
-                "/networks/first" => Some(("500 Internal Server Error", r#"{"message":"so it is"}"#.to_owned())),
+                "/networks/first" => Some((
+                    "500 Internal Server Error",
+                    r#"{"message":"so it is"}"#.to_owned(),
+                )),
                 "/networks/second" => {
                     gone.store(true, std::sync::atomic::Ordering::Relaxed);
                     Some(("204 No Content", String::new()))
                 }
-                _ if path.starts_with("/networks") => Some(("200 OK", format!("[{}]", networks.join(",")))),
-                _ if path.starts_with("/volumes") => Some(("200 OK", r#"{"Volumes":[]}"#.to_owned())),
+                _ if path.starts_with("/networks") => {
+                    Some(("200 OK", format!("[{}]", networks.join(","))))
+                }
+                _ if path.starts_with("/volumes") => {
+                    Some(("200 OK", r#"{"Volumes":[]}"#.to_owned()))
+                }
                 _ => Some(("200 OK", "[]".to_owned())),
             }
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let sweep = sweep(&daemon).await.unwrap();
         assert_eq!(sweep.removed, ["second"], "{:?}", engine.requests());
-        let [(run, error)] = &sweep.left[..] else { panic!("{sweep:?}") };
-        assert!(run == "first" && error.to_string().contains("network first"), "{error}");
+        let [(run, error)] = &sweep.left[..] else {
+            panic!("{sweep:?}")
+        };
+        assert!(
+            run == "first" && error.to_string().contains("network first"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -144,7 +177,11 @@ mod tests {
         for (is_kept, owner, fate, by_janitor, by_all) in cases {
             let name = format!("kept {is_kept}, owner {owner:?}");
             assert_eq!(decide(is_kept, owner), fate, "{name}");
-            assert_eq!((fate.is_swept(false), fate.is_swept(true)), (by_janitor, by_all), "{name}");
+            assert_eq!(
+                (fate.is_swept(false), fate.is_swept(true)),
+                (by_janitor, by_all),
+                "{name}"
+            );
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The labels on every container, network and volume that `chaos` creates.
 //!
-//! Only labels outlive a killed `chaos`, so a later process needs nothing else to find, attach to or remove a cluster. An object without
-//! [`RUN`] is never touched.
+//! Only labels outlive a killed `chaos`, so a later process needs nothing else to find, attach to
+//! or remove a cluster. An object without [`RUN`] is never touched.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -39,8 +39,9 @@ pub(crate) const KAFKA: &str = "io.kafka-chaos.kafka";
 pub(crate) const IMAGE: &str = "io.kafka-chaos.image-name";
 /// Digest of the cluster's configuration. Equal digests mean equal clusters.
 pub(crate) const SPEC: &str = "io.kafka-chaos.spec";
-/// `true` on the volume that marks a kept cluster, which is meant to outlive its owner. A container cannot be labelled once the cluster is
-/// ready, and labelling it earlier would make a failed start look like a kept cluster.
+/// `true` on the volume that marks a kept cluster, which is meant to outlive its owner. A container
+/// cannot be labelled once the cluster is ready, and labelling it earlier would make a failed start
+/// look like a kept cluster.
 pub(crate) const KEEP: &str = "io.kafka-chaos.keep";
 /// PID of the process that created the object.
 pub const OWNER_PID: &str = "io.kafka-chaos.owner-pid";
@@ -67,7 +68,11 @@ impl RunId {
             && text.chars().all(|c| allowed(c) || c == '-')
             && text.starts_with(allowed)
             && text.ends_with(allowed);
-        if fits { Ok(Self(text.to_owned())) } else { Err(ClusterError::BadRunId(text.to_owned())) }
+        if fits {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(ClusterError::BadRunId(text.to_owned()))
+        }
     }
 
     /// A new ID, unique on this machine, derived from the time and the process.
@@ -75,7 +80,9 @@ impl RunId {
     pub fn fresh(clock: &Clock) -> Self {
         let owner = Owner::current();
         let now = clock.wall_time_of(clock.now());
-        Self(hex(&Sha256::digest(format!("{owner:?} {now:?}").as_bytes())[..4]))
+        Self(hex(&Sha256::digest(
+            format!("{owner:?} {now:?}").as_bytes(),
+        )[..4]))
     }
 
     /// The id as text.
@@ -117,37 +124,69 @@ impl fmt::Display for RunId {
     }
 }
 
-/// Digest of the settings that define a cluster. Include a new setting only when it is set, so that kept clusters still match.
+/// Digest of the settings that define a cluster. Include a new setting only when it is set, so that
+/// kept clusters still match.
 pub fn digest(spec: &ClusterConfig, request_log: bool) -> String {
-    let ClusterConfig { kafka, layout, memory_bytes, heap_bytes, network, joining, links, disk, security, .. } = spec;
+    let ClusterConfig {
+        kafka,
+        layout,
+        memory_bytes,
+        heap_bytes,
+        network,
+        joining,
+        links,
+        disk,
+        security,
+        ..
+    } = spec;
     let config = crate::model::cluster::stored::encode(spec);
     // These texts are a stored format, which must not follow the names in the code.
     let layout = match layout {
         Layout::Combined { nodes } => format!("Combined {{ nodes: {nodes} }}"),
-        Layout::Dedicated { brokers, controllers } => format!("Dedicated {{ brokers: {brokers}, controllers: {controllers} }}"),
+        Layout::Dedicated {
+            brokers,
+            controllers,
+        } => format!("Dedicated {{ brokers: {brokers}, controllers: {controllers} }}"),
     };
     let network = match network {
         NetworkMode::Bridge => "Bridge",
         NetworkMode::Host => "Host",
     };
-    let links = format!("LinkNeeds {{ nodes: {}, clients: {} }}", links.nodes, links.clients);
-    let disk = optional(disk.map(|disk| format!("SmallDisk {{ broker: BrokerId({}), size_bytes: {} }}", disk.broker, disk.size_bytes)));
+    let links = format!(
+        "LinkNeeds {{ nodes: {}, clients: {} }}",
+        links.nodes, links.clients
+    );
+    let disk = optional(disk.map(|disk| {
+        format!(
+            "SmallDisk {{ broker: BrokerId({}), size_bytes: {} }}",
+            disk.broker, disk.size_bytes
+        )
+    }));
     let security = optional(security.as_ref().map(security_text));
-    // The leading version distinguishes clusters that were built differently from the same configuration.
-    let text =
-        format!("3 {kafka} {layout} {config:?} {memory_bytes} {heap_bytes} {network} {joining} {links} {disk} {security} {request_log}");
+    // The leading version distinguishes clusters that were built differently from the same
+    // configuration.
+    let text = format!(
+        "3 {kafka} {layout} {config:?} {memory_bytes} {heap_bytes} {network} {joining} {links} \
+         {disk} {security} {request_log}"
+    );
     hex(&Sha256::digest(text.as_bytes())[..8])
 }
 
 fn security_text(SecuritySpec { tls, login, valid }: &SecuritySpec) -> String {
-    let login = optional(login.as_ref().map(|Login { mechanism, user, password }| {
-        let password = match password {
-            PasswordSource::Generated => "MadeUp".to_owned(),
-            PasswordSource::Env(name) => format!("Env({name:?})"),
-            PasswordSource::File(path) => format!("File({path:?})"),
-        };
-        format!("Login {{ mechanism: {mechanism:?}, user: {user:?}, password: {password} }}")
-    }));
+    let login = optional(login.as_ref().map(
+        |Login {
+             mechanism,
+             user,
+             password,
+         }| {
+            let password = match password {
+                PasswordSource::Generated => "MadeUp".to_owned(),
+                PasswordSource::Env(name) => format!("Env({name:?})"),
+                PasswordSource::File(path) => format!("File({path:?})"),
+            };
+            format!("Login {{ mechanism: {mechanism:?}, user: {user:?}, password: {password} }}")
+        },
+    ));
     format!("SecuritySpec {{ tls: {tls}, login: {login}, valid: {valid:?} }}")
 }
 
@@ -184,11 +223,28 @@ mod tests {
 
     #[test]
     fn a_run_id_must_fit_into_a_host_name() {
-        for good in ["a", "7f3a", "20261130t101500-rolling-restart", &"x".repeat(40)] {
+        for good in [
+            "a",
+            "7f3a",
+            "20261130t101500-rolling-restart",
+            &"x".repeat(40),
+        ] {
             assert_eq!(RunId::new(good).unwrap().as_str(), good);
         }
-        for bad in ["", "-a", "a-", "Upper", "under_score", "dot.ted", "a/b", &"x".repeat(41)] {
-            assert!(matches!(RunId::new(bad), Err(ClusterError::BadRunId(_))), "{bad}");
+        for bad in [
+            "",
+            "-a",
+            "a-",
+            "Upper",
+            "under_score",
+            "dot.ted",
+            "a/b",
+            &"x".repeat(41),
+        ] {
+            assert!(
+                matches!(RunId::new(bad), Err(ClusterError::BadRunId(_))),
+                "{bad}"
+            );
         }
     }
 
@@ -213,18 +269,61 @@ mod tests {
 
     #[test]
     fn the_digest_changes_with_everything_that_changes_a_cluster() {
-        let base = crate::cluster::fixtures::spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge);
+        let base =
+            crate::cluster::fixtures::spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge);
         let others = [
-            ClusterConfig { kafka: "4.0.2".into(), ..base.clone() },
-            ClusterConfig { layout: Layout::Dedicated { brokers: 3, controllers: 1 }, ..base.clone() },
-            ClusterConfig { config: BTreeMap::from([("a".into(), "b".into())]), ..base.clone() },
-            ClusterConfig { memory_bytes: 1 << 30, ..base.clone() },
-            ClusterConfig { heap_bytes: 1 << 27, ..base.clone() },
-            ClusterConfig { network: NetworkMode::Host, ..base.clone() },
-            ClusterConfig { joining: 1, ..base.clone() },
-            ClusterConfig { disk: Some(SmallDisk { broker: BrokerId(1), size_bytes: 64 << 20 }), ..base.clone() },
-            ClusterConfig { links: LinkNeeds { nodes: true, ..LinkNeeds::default() }, ..base.clone() },
-            ClusterConfig { links: LinkNeeds { clients: true, ..LinkNeeds::default() }, ..base.clone() },
+            ClusterConfig {
+                kafka: "4.0.2".into(),
+                ..base.clone()
+            },
+            ClusterConfig {
+                layout: Layout::Dedicated {
+                    brokers: 3,
+                    controllers: 1,
+                },
+                ..base.clone()
+            },
+            ClusterConfig {
+                config: BTreeMap::from([("a".into(), "b".into())]),
+                ..base.clone()
+            },
+            ClusterConfig {
+                memory_bytes: 1 << 30,
+                ..base.clone()
+            },
+            ClusterConfig {
+                heap_bytes: 1 << 27,
+                ..base.clone()
+            },
+            ClusterConfig {
+                network: NetworkMode::Host,
+                ..base.clone()
+            },
+            ClusterConfig {
+                joining: 1,
+                ..base.clone()
+            },
+            ClusterConfig {
+                disk: Some(SmallDisk {
+                    broker: BrokerId(1),
+                    size_bytes: 64 << 20,
+                }),
+                ..base.clone()
+            },
+            ClusterConfig {
+                links: LinkNeeds {
+                    nodes: true,
+                    ..LinkNeeds::default()
+                },
+                ..base.clone()
+            },
+            ClusterConfig {
+                links: LinkNeeds {
+                    clients: true,
+                    ..LinkNeeds::default()
+                },
+                ..base.clone()
+            },
         ];
         let mut digests: Vec<String> = others.iter().map(|spec| digest(spec, false)).collect();
         digests.push(digest(&base, false));

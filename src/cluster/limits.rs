@@ -22,7 +22,11 @@ impl Limits {
             Some(Ceiling::Usual) => usual,
         };
         Self {
-            cpu_thousandths: after(change.cpu_thousandths, self.cpu_thousandths, usual.cpu_thousandths),
+            cpu_thousandths: after(
+                change.cpu_thousandths,
+                self.cpu_thousandths,
+                usual.cpu_thousandths,
+            ),
             memory_bytes: after(change.memory_bytes, self.memory_bytes, usual.memory_bytes),
         }
     }
@@ -48,13 +52,43 @@ mod tests {
 
     #[test]
     fn a_change_keeps_the_limits_that_it_does_not_set() {
-        let usual = Limits { cpu_thousandths: None, memory_bytes: Some(768 << 20) };
-        let tight = Limits { cpu_thousandths: Some(500), memory_bytes: Some(512 << 20) };
+        let usual = Limits {
+            cpu_thousandths: None,
+            memory_bytes: Some(768 << 20),
+        };
+        let tight = Limits {
+            cpu_thousandths: Some(500),
+            memory_bytes: Some(512 << 20),
+        };
         let rows = [
-            (LimitChange { cpu_thousandths: Some(Ceiling::AtMost(250)), memory_bytes: None }, "0.25 cores, 512 MiB"),
-            (LimitChange { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: None }, "no CPU limit, 512 MiB"),
-            (LimitChange { cpu_thousandths: None, memory_bytes: Some(Ceiling::Usual) }, "0.5 cores, 768 MiB"),
-            (LimitChange { cpu_thousandths: None, memory_bytes: Some(Ceiling::AtMost(1000)) }, "0.5 cores, 1000 B"),
+            (
+                LimitChange {
+                    cpu_thousandths: Some(Ceiling::AtMost(250)),
+                    memory_bytes: None,
+                },
+                "0.25 cores, 512 MiB",
+            ),
+            (
+                LimitChange {
+                    cpu_thousandths: Some(Ceiling::Usual),
+                    memory_bytes: None,
+                },
+                "no CPU limit, 512 MiB",
+            ),
+            (
+                LimitChange {
+                    cpu_thousandths: None,
+                    memory_bytes: Some(Ceiling::Usual),
+                },
+                "0.5 cores, 768 MiB",
+            ),
+            (
+                LimitChange {
+                    cpu_thousandths: None,
+                    memory_bytes: Some(Ceiling::AtMost(1000)),
+                },
+                "0.5 cores, 1000 B",
+            ),
         ];
         for (change, expected) in rows {
             assert_eq!(tight.after(change, usual).to_string(), expected);

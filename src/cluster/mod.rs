@@ -82,9 +82,11 @@ pub struct Node {
     pub is_controller: bool,
     /// The listener that clients on this machine use; `None` for a dedicated controller.
     pub client_listener: Option<HostPort>,
-    /// The proxy listener for load clients, if there is a proxy. The broker advertises it at the start.
+    /// The proxy listener for load clients, if there is a proxy. The broker advertises it at the
+    /// start.
     pub proxy_listener: Option<HostPort>,
-    /// The controller's listener as published to this machine; `None` for a node that is broker only.
+    /// The controller's listener as published to this machine; `None` for a node that is broker
+    /// only.
     pub controller_listener: Option<SocketAddr>,
     /// The node is not part of the cluster until a step adds it ([`NodeState::NotStarted`]).
     pub(crate) joins_later: bool,
@@ -98,28 +100,49 @@ impl Node {
     /// A node that exists from the start and has no proxy. It is a broker if it has a listener.
     fn of(id: BrokerId, client_listener: Option<HostPort>, is_controller: bool) -> Self {
         let is_broker = client_listener.is_some();
-        Self { id, is_broker, is_controller, client_listener, proxy_listener: None, controller_listener: None, joins_later: false }
+        Self {
+            id,
+            is_broker,
+            is_controller,
+            client_listener,
+            proxy_listener: None,
+            controller_listener: None,
+            joins_later: false,
+        }
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.
     pub(crate) fn load_listener(&self) -> Option<HostPort> {
-        self.proxy_listener.clone().or_else(|| self.client_listener.clone())
+        self.proxy_listener
+            .clone()
+            .or_else(|| self.client_listener.clone())
     }
 }
 
 pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
     let listener = |node: &Node| Some((node.id, node.load_listener()?));
-    nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
+    nodes
+        .iter()
+        .filter(|node| !node.joins_later)
+        .filter_map(listener)
+        .collect()
 }
 
 /// [`load_listeners`] as a bootstrap list.
 pub(crate) fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
-    load_listeners(nodes).into_iter().map(|(_, listener)| listener).collect()
+    load_listeners(nodes)
+        .into_iter()
+        .map(|(_, listener)| listener)
+        .collect()
 }
 
 /// The initial brokers' own client listeners, for probes and admin requests.
 pub(crate) fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
-    nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
+    nodes
+        .iter()
+        .filter(|node| !node.joins_later)
+        .filter_map(|node| node.client_listener.clone())
+        .collect()
 }
 
 /// A node's state according to the container engine.
@@ -147,7 +170,8 @@ pub enum NodeState {
 pub struct NodeUsage {
     /// CPU time since the node was started.
     pub(crate) cpu_us_total: Option<u64>,
-    /// Resident memory of its process. If only the container engine has data, the cgroup's memory without inactive file pages.
+    /// Resident memory of its process. If only the container engine has data, the cgroup's memory
+    /// without inactive file pages.
     pub(crate) memory_bytes: Option<u64>,
     /// Bytes received since the cluster was created.
     pub rx_bytes_total: Option<u64>,
@@ -164,8 +188,8 @@ pub struct Replacement {
     pub(crate) has_new_address: bool,
 }
 
-/// A cluster whose nodes can be faulted and restored individually. Each action returns once the engine has acknowledged it; use
-/// [`Cluster::state`] to check that it took effect.
+/// A cluster whose nodes can be faulted and restored individually. Each action returns once the
+/// engine has acknowledged it; use [`Cluster::state`] to check that it took effect.
 pub trait Cluster: Debug + Send + Sync {
     /// Its nodes by ID, including those that steps add later.
     fn nodes(&self) -> &[Node];
@@ -175,13 +199,22 @@ pub trait Cluster: Debug + Send + Sync {
     fn stop(&self, node: BrokerId, grace: Duration) -> BoxFuture<'_, Result<(), ClusterError>>;
     /// Starts a node that has ended, or has never run.
     fn start(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// How much longer than other calls [`Cluster::start`] may take, where it waits for an orchestrator.
+    /// How much longer than other calls [`Cluster::start`] may take, where it waits for an
+    /// orchestrator.
     fn restart_time(&self) -> Duration {
         Duration::ZERO
     }
     /// Replaces a node that has ended. [`Cluster::start`] starts the replacement.
-    fn replace<'a>(&'a self, _node: BrokerId, _replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
-        Box::pin(async { Err(ClusterError::Unsupported(runtime::Capability::Replace.to_string())) })
+    fn replace<'a>(
+        &'a self,
+        _node: BrokerId,
+        _replacement: &'a Replacement,
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        Box::pin(async {
+            Err(ClusterError::Unsupported(
+                runtime::Capability::Replace.to_string(),
+            ))
+        })
     }
     /// Freezes a node's processes.
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
@@ -202,9 +235,17 @@ pub trait Cluster: Debug + Send + Sync {
     /// A node's current state according to the engine.
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>>;
     /// Drops all packets from `from` to the nodes in `to`, also on open connections.
-    fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
+    fn cut_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>>;
     /// Restores the links from `from` to the nodes in `to`. Links that are not cut are ignored.
-    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
+    fn restore_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>>;
     /// The nodes to which `from` drops all packets, according to its kernel.
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>>;
     /// The proxy between clients and brokers, if any.
@@ -213,7 +254,8 @@ pub trait Cluster: Debug + Send + Sync {
     fn access(&self) -> Access {
         Access::default()
     }
-    /// Whether [`Cluster::state`] observes the node's process. If not, it only repeats what was last done to the node.
+    /// Whether [`Cluster::state`] observes the node's process. If not, it only repeats what was
+    /// last done to the node.
     fn observes_process(&self, _node: BrokerId) -> bool {
         true
     }
@@ -221,10 +263,15 @@ pub trait Cluster: Debug + Send + Sync {
     ///
     /// # Errors
     /// If that cannot be recorded. The properties must then stay as they are.
-    fn before_config_change(&self, _broker: BrokerId, _restore: &ConfigChange) -> Result<(), ClusterError> {
+    fn before_config_change(
+        &self,
+        _broker: BrokerId,
+        _restore: &ConfigChange,
+    ) -> Result<(), ClusterError> {
         Ok(())
     }
-    /// The client ports of its ZooKeeper servers, which are the `controller_listener`s of their nodes. Empty in KRaft mode.
+    /// The client ports of its ZooKeeper servers, which are the `controller_listener`s of their
+    /// nodes. Empty in KRaft mode.
     fn zookeeper(&self) -> Vec<HostPort> {
         Vec::new()
     }

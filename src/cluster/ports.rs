@@ -1,7 +1,8 @@
 //! Chooses free host ports for a cluster, outside the kernel's ephemeral range.
 //!
-//! Any outgoing connection could take an ephemeral port while its broker is down, and a client that retries such a port can even connect to
-//! itself. Ports are not reserved: another program may bind one first, so the caller must be ready to choose again.
+//! Any outgoing connection could take an ephemeral port while its broker is down, and a client that
+//! retries such a port can even connect to itself. Ports are not reserved: another program may bind
+//! one first, so the caller must be ready to choose again.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -30,15 +31,19 @@ fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     Some(numbers.next()?.ok()?..=numbers.next()?.ok()?)
 }
 
-/// The ports below the ephemeral range, or above it if there are too few. If both are too small, the ports below the default range.
+/// The ports below the ephemeral range, or above it if there are too few. If both are too small,
+/// the ports below the default range.
 fn outside_ephemeral(ephemeral: RangeInclusive<u16>) -> RangeInclusive<u16> {
     let below = FIRST_PORT..=ephemeral.start().saturating_sub(1);
     let above = ephemeral.end().saturating_add(1).max(FIRST_PORT)..=u16::MAX;
-    [below, above].into_iter().find(|range| range.len() >= RANGE_MIN).unwrap_or(FIRST_PORT..=DEFAULT_EPHEMERAL.start() - 1)
+    [below, above]
+        .into_iter()
+        .find(|range| range.len() >= RANGE_MIN)
+        .unwrap_or(FIRST_PORT..=DEFAULT_EPHEMERAL.start() - 1)
 }
 
-/// Chooses `wanted` ports of `range` that are not `taken` and pass `is_free`. `seed` sets where the search begins, so that concurrent runs
-/// rarely collide.
+/// Chooses `wanted` ports of `range` that are not `taken` and pass `is_free`. `seed` sets where the
+/// search begins, so that concurrent runs rarely collide.
 ///
 /// # Errors
 /// [`ClusterError::NoFreePorts`] if the range has too few.
@@ -53,9 +58,20 @@ pub(crate) fn choose(
     let digest = Sha256::digest(seed.as_bytes());
     let offset = usize::from(u16::from_be_bytes([digest[0], digest[1]])) % ports.len().max(1);
     let (before, from) = ports.split_at(offset);
-    let found: Vec<u16> = from.iter().chain(before).copied().filter(|port| !taken.contains(port) && is_free(*port)).take(wanted).collect();
+    let found: Vec<u16> = from
+        .iter()
+        .chain(before)
+        .copied()
+        .filter(|port| !taken.contains(port) && is_free(*port))
+        .take(wanted)
+        .collect();
     if found.len() < wanted {
-        return Err(ClusterError::NoFreePorts { wanted, found: found.len(), first: *range.start(), last: *range.end() });
+        return Err(ClusterError::NoFreePorts {
+            wanted,
+            found: found.len(),
+            first: *range.start(),
+            last: *range.end(),
+        });
     }
     Ok(found)
 }
@@ -79,7 +95,11 @@ mod tests {
             ("unreadable", "", 10_000..=32_767),
         ];
         for (name, text, expected) in cases {
-            assert_eq!(outside_ephemeral(parse_range(text).unwrap_or(DEFAULT_EPHEMERAL)), expected, "{name}");
+            assert_eq!(
+                outside_ephemeral(parse_range(text).unwrap_or(DEFAULT_EPHEMERAL)),
+                expected,
+                "{name}"
+            );
         }
     }
 
@@ -87,7 +107,8 @@ mod tests {
     fn taken_and_busy_ports_are_skipped_and_the_search_wraps() {
         let taken = BTreeSet::from([20_001, 20_003]);
         for seed in ["a", "b", "c", "d"] {
-            let mut ports = choose(3, &(20_000..=20_005), &taken, seed, |port| port != 20_004).unwrap();
+            let mut ports =
+                choose(3, &(20_000..=20_005), &taken, seed, |port| port != 20_004).unwrap();
             ports.sort_unstable();
             assert_eq!(ports, [20_000, 20_002, 20_005], "seed {seed}");
         }
@@ -95,15 +116,36 @@ mod tests {
 
     #[test]
     fn too_few_free_ports_are_an_error_that_names_the_range() {
-        let error = choose(2, &(20_000..=20_002), &BTreeSet::from([20_000]), "a", |port| port == 20_001).unwrap_err();
-        assert!(matches!(error, ClusterError::NoFreePorts { wanted: 2, found: 1, first: 20_000, last: 20_002 }), "{error}");
+        let error = choose(
+            2,
+            &(20_000..=20_002),
+            &BTreeSet::from([20_000]),
+            "a",
+            |port| port == 20_001,
+        )
+        .unwrap_err();
+        assert!(
+            matches!(
+                error,
+                ClusterError::NoFreePorts {
+                    wanted: 2,
+                    found: 1,
+                    first: 20_000,
+                    last: 20_002
+                }
+            ),
+            "{error}"
+        );
     }
 
     #[test]
     fn concurrent_runs_choose_different_ports() {
         let first = choose(6, &(10_000..=32_767), &BTreeSet::new(), "run-a", |_| true).unwrap();
         let second = choose(6, &(10_000..=32_767), &BTreeSet::new(), "run-b", |_| true).unwrap();
-        assert!(first.iter().all(|port| !second.contains(port)), "{first:?} {second:?}");
+        assert!(
+            first.iter().all(|port| !second.contains(port)),
+            "{first:?} {second:?}"
+        );
     }
 
     #[test]

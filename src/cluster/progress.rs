@@ -67,7 +67,8 @@ pub enum Progress {
         /// Time since the first container was created, or since a kept cluster was found.
         after: Duration,
     },
-    /// The engine created the containers, but not as requested: it ignores limits that the kernel cannot enforce.
+    /// The engine created the containers, but not as requested: it ignores limits that the kernel
+    /// cannot enforce.
     #[display("the container engine warns: {message}")]
     EngineWarning {
         /// The engine's warning.

@@ -1,7 +1,8 @@
 //! A node's configuration: listeners, properties and logging. Pure.
 //!
-//! Generated properties are environment variables, as `apache/kafka` defines them: `KAFKA_` and the name in capitals, `.` as `_`, `-` as
-//! `___`, `_` as `__`. The plan's properties are a file, because the image mangles backslashes and some names in variables.
+//! Generated properties are environment variables, as `apache/kafka` defines them: `KAFKA_` and the
+//! name in capitals, `.` as `_`, `-` as `___`, `_` as `__`. The plan's properties are a file,
+//! because the image mangles backslashes and some names in variables.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -12,7 +13,9 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::properties::property_line;
-use crate::model::{ClusterConfig, NetworkMode, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
+use crate::model::{
+    ClusterConfig, NetworkMode, RESERVED_PROPERTIES, SecuritySpec, is_script_setting,
+};
 use crate::ordering::CollectTree;
 
 /// Port of the listener between brokers, inside the cluster's own network.
@@ -22,7 +25,8 @@ pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// Port of the clients' listener inside the container; it is advertised as the published one.
 pub(crate) const CLIENT_PORT: u16 = 9094;
 
-/// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
+/// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which
+/// is removed with its last container.
 pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
 pub(super) const CONFIG_DIR: &str = "/mnt/shared/config";
 /// Mount point of the small disk. The metadata log stays in the first log directory.
@@ -32,7 +36,8 @@ pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Wiring {
     pub(crate) id: BrokerId,
-    /// The client listener, published or (on the host network) bound; `None` for a dedicated controller.
+    /// The client listener, published or (on the host network) bound; `None` for a dedicated
+    /// controller.
     pub(crate) client: Option<u16>,
     /// The controller's listener, published or bound; `None` for a node that is broker only.
     pub(crate) controller: Option<u16>,
@@ -48,7 +53,10 @@ pub(crate) struct Wiring {
 
 impl Wiring {
     pub(crate) fn ports(&self) -> Vec<u16> {
-        [self.client, self.controller, self.internal, self.proxy].into_iter().flatten().collect()
+        [self.client, self.controller, self.internal, self.proxy]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// `process.roles`.
@@ -67,7 +75,9 @@ impl Wiring {
             is_controller: self.controller.is_some(),
             client_listener: self.client.map(|port| HostPort::new("127.0.0.1", port)),
             proxy_listener: self.proxy.map(|port| HostPort::new("127.0.0.1", port)),
-            controller_listener: self.controller.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
+            controller_listener: self
+                .controller
+                .map(|port| (Ipv4Addr::LOCALHOST, port).into()),
             joins_later: self.joins_later,
         }
     }
@@ -75,7 +85,11 @@ impl Wiring {
 
 pub(crate) fn ports_needed(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
-    let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
+    let internal = if spec.network == NetworkMode::Host {
+        brokers
+    } else {
+        0
+    };
     let proxy = if spec.links.clients { brokers } else { 0 };
     brokers + spec.layout.controllers().len() + internal + proxy
 }
@@ -125,8 +139,15 @@ pub(super) fn generated(
         // The environment would override the file.
         properties.remove(&name.to_lowercase());
     }
-    let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(spec.racks.iter().cycle());
-    properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.clone())));
+    let mut brokers = all
+        .iter()
+        .filter(|other| other.client.is_some())
+        .zip(spec.racks.iter().cycle());
+    properties.extend(
+        brokers
+            .find(|(broker, _)| broker.id == node.id)
+            .map(|(_, rack)| ("broker.rack".into(), rack.clone())),
+    );
     Ok(properties)
 }
 
@@ -139,38 +160,68 @@ pub(crate) fn environment(
     request_log: bool,
 ) -> Result<BTreeMap<String, String>, ClusterError> {
     let mut environment = script_environment(spec, request_log);
-    environment.extend(generated(spec, run, all, node)?.into_iter().map(|(name, value)| (variable_of(&name), value)));
+    environment.extend(
+        generated(spec, run, all, node)?
+            .into_iter()
+            .map(|(name, value)| (variable_of(&name), value)),
+    );
     environment.insert("CLUSTER_ID".into(), cluster_id(run));
     Ok(environment)
 }
 
-/// With this variable, the start script of Kafka 4 replaces the root logger by one without an appender. [`logging`] sets the level instead.
+/// With this variable, the start script of Kafka 4 replaces the root logger by one without an
+/// appender. [`logging`] sets the level instead.
 const ROOT_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
-pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTreeMap<String, String> {
-    let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
-    let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect_tree();
+pub(super) fn script_environment(
+    spec: &ClusterConfig,
+    request_log: bool,
+) -> BTreeMap<String, String> {
+    let settings = spec
+        .config
+        .iter()
+        .filter(|(name, _)| is_script_setting(name));
+    let mut environment: BTreeMap<String, String> = settings
+        .map(|(name, value)| (variable_of(name), value.clone()))
+        .collect_tree();
     environment.remove(ROOT_LEVEL);
     let heap_mib = spec.heap_bytes >> 20;
-    // Use the serial collector: with several nodes on few cores, parallel collectors compete for CPU and need extra memory.
+    // Use the serial collector: with several nodes on few cores, parallel collectors compete for
+    // CPU and need extra memory.
     let jvm = "-server -XX:+UseSerialGC -Djava.awt.headless=true";
-    environment.insert("KAFKA_HEAP_OPTS".into(), format!("-Xms{heap_mib}m -Xmx{heap_mib}m"));
+    environment.insert(
+        "KAFKA_HEAP_OPTS".into(),
+        format!("-Xms{heap_mib}m -Xmx{heap_mib}m"),
+    );
     environment.insert("KAFKA_JVM_PERFORMANCE_OPTS".into(), jvm.into());
     if request_log {
-        environment.insert("KAFKA_LOG4J_LOGGERS".into(), "kafka.request.logger=DEBUG".into());
+        environment.insert(
+            "KAFKA_LOG4J_LOGGERS".into(),
+            "kafka.request.logger=DEBUG".into(),
+        );
     }
     environment
 }
 
 /// The plan's properties, as lines of `server.properties`.
 pub(crate) fn file(spec: &ClusterConfig) -> String {
-    let properties = spec.config.iter().filter(|(name, _)| !is_script_setting(name));
-    properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
+    let properties = spec
+        .config
+        .iter()
+        .filter(|(name, _)| !is_script_setting(name));
+    properties
+        .map(|(name, value)| property_line(&name.to_lowercase(), value))
+        .collect()
 }
 
-/// Name and content of the logging configuration. The image's own keeps controller, authorizer and request logs inside the container.
+/// Name and content of the logging configuration. The image's own keeps controller, authorizer and
+/// request logs inside the container.
 pub(crate) fn logging(spec: &ClusterConfig, kafka: &str) -> (&'static str, String) {
-    let level = spec.config.iter().find(|(name, _)| variable_of(name) == ROOT_LEVEL).map_or("INFO", |(_, level)| level.trim());
+    let level = spec
+        .config
+        .iter()
+        .find(|(name, _)| variable_of(name) == ROOT_LEVEL)
+        .map_or("INFO", |(_, level)| level.trim());
     let level: String = level.chars().filter(char::is_ascii_alphabetic).collect();
     let (name, template) = if kafka.starts_with("3.") {
         ("log4j.properties", include_str!("logging/log4j.properties"))
@@ -180,26 +231,61 @@ pub(crate) fn logging(spec: &ClusterConfig, kafka: &str) -> (&'static str, Strin
     (name, template.replace("@LEVEL@", &level))
 }
 
-fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring) -> BTreeMap<String, String> {
+fn own_properties(
+    spec: &ClusterConfig,
+    run: &RunId,
+    all: &[Wiring],
+    node: &Wiring,
+) -> BTreeMap<String, String> {
     let brokers = spec.layout.brokers().len();
     let replication = brokers.min(3).to_string();
     let in_sync_min = brokers.min(2).to_string();
-    let protocol = spec.security.as_ref().map_or("PLAINTEXT", SecuritySpec::protocol);
-    let voters: Vec<String> =
-        all.iter().filter_map(|voter| Some(format!("{}@{}", voter.id, controller_address(spec.network, run, voter)?))).collect();
+    let protocol = spec
+        .security
+        .as_ref()
+        .map_or("PLAINTEXT", SecuritySpec::protocol);
+    let voters: Vec<String> = all
+        .iter()
+        .filter_map(|voter| {
+            Some(format!(
+                "{}@{}",
+                voter.id,
+                controller_address(spec.network, run, voter)?
+            ))
+        })
+        .collect();
     let mut properties: BTreeMap<String, String> = [
         ("node.id", node.id.to_string()),
         ("process.roles", node.roles().into()),
         ("controller.quorum.voters", voters.join(",")),
         ("controller.listener.names", "CONTROLLER".into()),
-        ("listener.security.protocol.map", format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}")),
+        (
+            "listener.security.protocol.map",
+            format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}"),
+        ),
         ("inter.broker.listener.name", "INTERNAL".into()),
-        ("listeners", listeners(spec.network, run, node, ListenerKind::Bound)),
-        ("log.dirs", if has_small_disk(spec, node) { format!("{LOG_DIR},{SMALL_DISK}") } else { LOG_DIR.into() }),
+        (
+            "listeners",
+            listeners(spec.network, run, node, ListenerKind::Bound),
+        ),
+        (
+            "log.dirs",
+            if has_small_disk(spec, node) {
+                format!("{LOG_DIR},{SMALL_DISK}")
+            } else {
+                LOG_DIR.into()
+            },
+        ),
         ("offsets.topic.replication.factor", replication.clone()),
-        ("transaction.state.log.replication.factor", replication.clone()),
+        (
+            "transaction.state.log.replication.factor",
+            replication.clone(),
+        ),
         ("transaction.state.log.min.isr", in_sync_min.clone()),
-        ("share.coordinator.state.topic.replication.factor", replication),
+        (
+            "share.coordinator.state.topic.replication.factor",
+            replication,
+        ),
         ("share.coordinator.state.topic.min.isr", in_sync_min),
         ("group.initial.rebalance.delay.ms", "0".into()),
         // Producing to a misspelled topic must fail instead of creating it.
@@ -208,10 +294,16 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
     .map(|(name, value)| (name.to_owned(), value))
     .into();
     if node.client.is_some() {
-        properties.insert("advertised.listeners".into(), listeners(spec.network, run, node, ListenerKind::Advertised));
+        properties.insert(
+            "advertised.listeners".into(),
+            listeners(spec.network, run, node, ListenerKind::Advertised),
+        );
     }
     if !spec.racks.is_empty() {
-        properties.insert("replica.selector.class".into(), "org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
+        properties.insert(
+            "replica.selector.class".into(),
+            "org.apache.kafka.common.replica.RackAwareReplicaSelector".into(),
+        );
     }
     properties
 }
@@ -226,31 +318,52 @@ enum ListenerKind {
     Advertised,
 }
 
-/// `listeners` or `advertised.listeners`. The controller's listener is not advertised: the voters' list says where it is.
+/// `listeners` or `advertised.listeners`. The controller's listener is not advertised: the voters'
+/// list says where it is.
 fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: ListenerKind) -> String {
     let name = run.container_name(node.id);
     let on_host = |port: u16| format!("127.0.0.1:{port}");
     let mut entries = Vec::new();
     if let Some(client) = node.client {
         // Advertise the proxy, so that clients still go through it after a metadata refresh.
-        let client = node.proxy.filter(|_| side == ListenerKind::Advertised).unwrap_or(client);
+        let client = node
+            .proxy
+            .filter(|_| side == ListenerKind::Advertised)
+            .unwrap_or(client);
         let (internal, client) = match (network, side) {
             (NetworkMode::Host, _) => (on_host(node.internal.unwrap_or_default()), on_host(client)),
-            (NetworkMode::Bridge, ListenerKind::Bound) => (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}")),
-            (NetworkMode::Bridge, ListenerKind::Advertised) => {
-                (node.replication_proxy.map_or_else(|| format!("{name}:{INTERNAL_PORT}"), |proxy| proxy.to_string()), on_host(client))
+            (NetworkMode::Bridge, ListenerKind::Bound) => {
+                (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}"))
             }
+            (NetworkMode::Bridge, ListenerKind::Advertised) => (
+                node.replication_proxy.map_or_else(
+                    || format!("{name}:{INTERNAL_PORT}"),
+                    |proxy| proxy.to_string(),
+                ),
+                on_host(client),
+            ),
         };
-        entries.extend([format!("INTERNAL://{internal}"), format!("CLIENT://{client}")]);
+        entries.extend([
+            format!("INTERNAL://{internal}"),
+            format!("CLIENT://{client}"),
+        ]);
     }
     if let (Some(controller), ListenerKind::Bound) = (node.controller, side) {
-        let address = if network == NetworkMode::Host { on_host(controller) } else { format!(":{CONTROLLER_PORT}") };
+        let address = if network == NetworkMode::Host {
+            on_host(controller)
+        } else {
+            format!(":{CONTROLLER_PORT}")
+        };
         entries.push(format!("CONTROLLER://{address}"));
     }
     entries.join(",")
 }
 
-pub(super) fn controller_address(network: NetworkMode, run: &RunId, node: &Wiring) -> Option<String> {
+pub(super) fn controller_address(
+    network: NetworkMode,
+    run: &RunId,
+    node: &Wiring,
+) -> Option<String> {
     let port = node.controller?;
     Some(match network {
         NetworkMode::Host => format!("127.0.0.1:{port}"),
@@ -260,7 +373,11 @@ pub(super) fn controller_address(network: NetworkMode, run: &RunId, node: &Wirin
 
 /// The variable that carries a property.
 fn variable_of(property: &str) -> String {
-    let name = property.replace('_', "__").replace('-', "___").replace('.', "_").to_uppercase();
+    let name = property
+        .replace('_', "__")
+        .replace('-', "___")
+        .replace('.', "_")
+        .to_uppercase();
     format!("KAFKA_{name}")
 }
 
@@ -291,47 +408,101 @@ mod tests {
     #[test]
     fn a_broker_that_joins_is_wired_like_the_others_and_has_no_vote() {
         for (layout, network, expected) in [
-            (Layout::Combined { nodes: 1 }, NetworkMode::Bridge, "INTERNAL://chaos-r1-2:9092,CLIENT://127.0.0.1:20003"),
-            (Layout::Combined { nodes: 1 }, NetworkMode::Host, "INTERNAL://127.0.0.1:20005,CLIENT://127.0.0.1:20004"),
+            (
+                Layout::Combined { nodes: 1 },
+                NetworkMode::Bridge,
+                "INTERNAL://chaos-r1-2:9092,CLIENT://127.0.0.1:20003",
+            ),
+            (
+                Layout::Combined { nodes: 1 },
+                NetworkMode::Host,
+                "INTERNAL://127.0.0.1:20005,CLIENT://127.0.0.1:20004",
+            ),
         ] {
-            let spec = ClusterConfig { joining: 1, ..spec(layout, network) };
+            let spec = ClusterConfig {
+                joining: 1,
+                ..spec(layout, network)
+            };
             let first = environment_of(&spec, 1);
             let joiner = environment_of(&spec, 2);
             assert_eq!(joiner["KAFKA_ADVERTISED_LISTENERS"], expected);
-            assert_eq!((joiner["KAFKA_NODE_ID"].as_str(), joiner["KAFKA_PROCESS_ROLES"].as_str()), ("2", "broker"));
-            for shared in ["KAFKA_CONTROLLER_QUORUM_VOTERS", "CLUSTER_ID", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR"] {
+            assert_eq!(
+                (
+                    joiner["KAFKA_NODE_ID"].as_str(),
+                    joiner["KAFKA_PROCESS_ROLES"].as_str()
+                ),
+                ("2", "broker")
+            );
+            for shared in [
+                "KAFKA_CONTROLLER_QUORUM_VOTERS",
+                "CLUSTER_ID",
+                "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR",
+            ] {
                 assert_eq!(joiner[shared], first[shared]);
             }
-            assert!(!first["KAFKA_CONTROLLER_QUORUM_VOTERS"].contains("2@"), "{first:?}");
+            assert!(
+                !first["KAFKA_CONTROLLER_QUORUM_VOTERS"].contains("2@"),
+                "{first:?}"
+            );
         }
     }
 
     #[test]
-    fn listeners_of_clients_and_controllers_are_secured_alike_and_nothing_secret_is_in_the_environment() {
-        let security = SecuritySpec { tls: true, login: None, valid: None };
+    fn listeners_of_clients_and_controllers_are_secured_alike_and_nothing_secret_is_in_the_environment()
+     {
+        let security = SecuritySpec {
+            tls: true,
+            login: None,
+            valid: None,
+        };
         for (security, protocol) in [(None, "PLAINTEXT"), (Some(security), "SSL")] {
-            let spec = ClusterConfig { security, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
+            let spec = ClusterConfig {
+                security,
+                ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge)
+            };
             let environment = environment_of(&spec, 1);
             let expected = format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}");
-            assert_eq!(environment["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"], expected);
-            assert!(environment.keys().all(|name| !name.contains("SSL") && !name.contains("SASL")), "{environment:?}");
+            assert_eq!(
+                environment["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"],
+                expected
+            );
+            assert!(
+                environment
+                    .keys()
+                    .all(|name| !name.contains("SSL") && !name.contains("SASL")),
+                "{environment:?}"
+            );
         }
     }
 
     #[test]
     fn racks_are_assigned_in_turn_and_enable_follower_fetching() {
-        let spec = ClusterConfig { racks: vec!["a".into(), "b".into()], ..spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge) };
+        let spec = ClusterConfig {
+            racks: vec!["a".into(), "b".into()],
+            ..spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge)
+        };
         for (node, rack) in [(1, "a"), (2, "b"), (3, "a")] {
             let environment = environment_of(&spec, node);
-            assert_eq!((environment["KAFKA_BROKER_RACK"].as_str(), environment.get("KAFKA_RACKS")), (rack, None));
-            assert!(environment["KAFKA_REPLICA_SELECTOR_CLASS"].ends_with("RackAwareReplicaSelector"));
+            assert_eq!(
+                (
+                    environment["KAFKA_BROKER_RACK"].as_str(),
+                    environment.get("KAFKA_RACKS")
+                ),
+                (rack, None)
+            );
+            assert!(
+                environment["KAFKA_REPLICA_SELECTOR_CLASS"].ends_with("RackAwareReplicaSelector")
+            );
         }
     }
 
     #[test]
     fn listeners_and_voters_follow_layout_and_network() {
         let combined = Layout::Combined { nodes: 2 };
-        let apart = Layout::Dedicated { brokers: 1, controllers: 1 };
+        let apart = Layout::Dedicated {
+            brokers: 1,
+            controllers: 1,
+        };
         let cases = [
             (
                 spec(combined, NetworkMode::Bridge),
@@ -357,16 +528,39 @@ mod tests {
                 Some("INTERNAL://chaos-r1-1:9092,CLIENT://127.0.0.1:20001"),
                 "2@chaos-r1-2:9093",
             ),
-            (spec(apart, NetworkMode::Bridge), 2, "controller", "CONTROLLER://:9093", None, "2@chaos-r1-2:9093"),
-            (spec(apart, NetworkMode::Host), 2, "controller", "CONTROLLER://127.0.0.1:20003", None, "2@127.0.0.1:20003"),
+            (
+                spec(apart, NetworkMode::Bridge),
+                2,
+                "controller",
+                "CONTROLLER://:9093",
+                None,
+                "2@chaos-r1-2:9093",
+            ),
+            (
+                spec(apart, NetworkMode::Host),
+                2,
+                "controller",
+                "CONTROLLER://127.0.0.1:20003",
+                None,
+                "2@127.0.0.1:20003",
+            ),
         ];
         for (spec, node, roles, bound, advertised, voters) in cases {
             let environment = environment_of(&spec, node);
             let name = format!("node {node} of {spec:?}");
             assert_eq!(environment["KAFKA_PROCESS_ROLES"], roles, "{name}");
             assert_eq!(environment["KAFKA_LISTENERS"], bound, "{name}");
-            assert_eq!(environment.get("KAFKA_ADVERTISED_LISTENERS").map(String::as_str), advertised, "{name}");
-            assert_eq!(environment["KAFKA_CONTROLLER_QUORUM_VOTERS"], voters, "{name}");
+            assert_eq!(
+                environment
+                    .get("KAFKA_ADVERTISED_LISTENERS")
+                    .map(String::as_str),
+                advertised,
+                "{name}"
+            );
+            assert_eq!(
+                environment["KAFKA_CONTROLLER_QUORUM_VOTERS"], voters,
+                "{name}"
+            );
         }
     }
 
@@ -375,45 +569,100 @@ mod tests {
         let mut spec = spec(Layout::Combined { nodes: 2 }, NetworkMode::Bridge);
         spec.links.clients = true;
         let environment = environment_of(&spec, 2);
-        assert_eq!(environment["KAFKA_LISTENERS"], "INTERNAL://:9092,CLIENT://:9094,CONTROLLER://:9093");
-        assert_eq!(environment["KAFKA_ADVERTISED_LISTENERS"], "INTERNAL://chaos-r1-2:9092,CLIENT://127.0.0.1:20006");
+        assert_eq!(
+            environment["KAFKA_LISTENERS"],
+            "INTERNAL://:9092,CLIENT://:9094,CONTROLLER://:9093"
+        );
+        assert_eq!(
+            environment["KAFKA_ADVERTISED_LISTENERS"],
+            "INTERNAL://chaos-r1-2:9092,CLIENT://127.0.0.1:20006"
+        );
     }
 
     #[test]
     fn internal_topics_fit_the_brokers() {
-        for (brokers, replication, in_sync_min) in [(1, "1", "1"), (2, "2", "2"), (3, "3", "2"), (5, "3", "2")] {
-            let environment = environment_of(&spec(Layout::Dedicated { brokers, controllers: 1 }, NetworkMode::Bridge), 1);
-            assert_eq!(environment["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR"], replication);
-            assert_eq!(environment["KAFKA_TRANSACTION_STATE_LOG_MIN_ISR"], in_sync_min);
+        for (brokers, replication, in_sync_min) in
+            [(1, "1", "1"), (2, "2", "2"), (3, "3", "2"), (5, "3", "2")]
+        {
+            let environment = environment_of(
+                &spec(
+                    Layout::Dedicated {
+                        brokers,
+                        controllers: 1,
+                    },
+                    NetworkMode::Bridge,
+                ),
+                1,
+            );
+            assert_eq!(
+                environment["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR"],
+                replication
+            );
+            assert_eq!(
+                environment["KAFKA_TRANSACTION_STATE_LOG_MIN_ISR"],
+                in_sync_min
+            );
         }
     }
 
     #[test]
     fn the_plan_overrides_all_but_reserved_properties() {
         let mut spec = spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge);
-        spec.config.insert("auto.create.topics.enable".into(), "true".into());
-        spec.config.insert("broker.session.timeout.ms".into(), "9000".into());
+        spec.config
+            .insert("auto.create.topics.enable".into(), "true".into());
+        spec.config
+            .insert("broker.session.timeout.ms".into(), "9000".into());
         let environment = environment_of(&spec, 1);
         assert_eq!(environment.get("KAFKA_AUTO_CREATE_TOPICS_ENABLE"), None);
-        assert_eq!(file(&spec), "auto.create.topics.enable=true\nbroker.session.timeout.ms=9000\n");
+        assert_eq!(
+            file(&spec),
+            "auto.create.topics.enable=true\nbroker.session.timeout.ms=9000\n"
+        );
 
         for name in RESERVED_PROPERTIES {
-            let spec = ClusterConfig { config: BTreeMap::from([(name.into(), "x".into())]), ..spec.clone() };
+            let spec = ClusterConfig {
+                config: BTreeMap::from([(name.into(), "x".into())]),
+                ..spec.clone()
+            };
             let all = wire(&spec, &[20_001, 20_002]);
             let error = super::environment(&spec, &run(), &all, &all[0], false).unwrap_err();
-            assert!(error.is_request_fault() && error.to_string().contains(name), "{error}");
+            assert!(
+                error.is_request_fault() && error.to_string().contains(name),
+                "{error}"
+            );
         }
     }
 
     #[test]
     fn the_plans_properties_are_escaped_in_a_file_and_script_settings_are_variables() {
-        let config = [("kafka.metrics.reporters", "a"), ("rules", r"s/\d//"), ("opts", "-Da=b"), ("log4j.loggers", "x=WARN")];
-        let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let spec = ClusterConfig { config, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
+        let config = [
+            ("kafka.metrics.reporters", "a"),
+            ("rules", r"s/\d//"),
+            ("opts", "-Da=b"),
+            ("log4j.loggers", "x=WARN"),
+        ];
+        let config = config
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into();
+        let spec = ClusterConfig {
+            config,
+            ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge)
+        };
         assert_eq!(file(&spec), "kafka.metrics.reporters=a\nrules=s/\\\\d//\n");
         let environment = environment_of(&spec, 1);
-        assert_eq!((environment["KAFKA_OPTS"].as_str(), environment["KAFKA_LOG4J_LOGGERS"].as_str()), ("-Da=b", "x=WARN"));
-        assert!(environment.keys().all(|name| !name.contains("METRICS") && !name.contains("RULES")), "{environment:?}");
+        assert_eq!(
+            (
+                environment["KAFKA_OPTS"].as_str(),
+                environment["KAFKA_LOG4J_LOGGERS"].as_str()
+            ),
+            ("-Da=b", "x=WARN")
+        );
+        assert!(
+            environment
+                .keys()
+                .all(|name| !name.contains("METRICS") && !name.contains("RULES")),
+            "{environment:?}"
+        );
     }
 
     #[test]
@@ -422,14 +671,19 @@ mod tests {
         let all = wire(&spec, &[20_001, 20_002]);
         let environment = super::environment(&spec, &run(), &all, &all[0], true).unwrap();
         assert_eq!(environment["KAFKA_HEAP_OPTS"], "-Xms384m -Xmx384m");
-        assert_eq!(environment["KAFKA_LOG4J_LOGGERS"], "kafka.request.logger=DEBUG");
+        assert_eq!(
+            environment["KAFKA_LOG4J_LOGGERS"],
+            "kafka.request.logger=DEBUG"
+        );
     }
 
     #[test]
     fn property_names_become_variables_as_the_image_reads_them() {
-        for (property, variable) in
-            [("node.id", "KAFKA_NODE_ID"), ("log.segment.bytes", "KAFKA_LOG_SEGMENT_BYTES"), ("a_b.c-d", "KAFKA_A__B_C___D")]
-        {
+        for (property, variable) in [
+            ("node.id", "KAFKA_NODE_ID"),
+            ("log.segment.bytes", "KAFKA_LOG_SEGMENT_BYTES"),
+            ("a_b.c-d", "KAFKA_A__B_C___D"),
+        ] {
             assert_eq!(variable_of(property), variable);
         }
     }
@@ -442,7 +696,11 @@ mod tests {
         for id in [&first, &second] {
             assert_eq!(id.len(), 22);
             assert!(!id.starts_with('-'));
-            assert!(id.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_'), "{id}");
+            assert!(
+                id.chars()
+                    .all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_'),
+                "{id}"
+            );
             // The last digit carries two bits only.
             assert!("AQgw".contains(id.chars().last().unwrap()), "{id}");
         }
@@ -453,8 +711,22 @@ mod tests {
         for (layout, network, wanted) in [
             (Layout::Combined { nodes: 3 }, NetworkMode::Bridge, 6),
             (Layout::Combined { nodes: 3 }, NetworkMode::Host, 9),
-            (Layout::Dedicated { brokers: 3, controllers: 1 }, NetworkMode::Bridge, 4),
-            (Layout::Dedicated { brokers: 3, controllers: 1 }, NetworkMode::Host, 7),
+            (
+                Layout::Dedicated {
+                    brokers: 3,
+                    controllers: 1,
+                },
+                NetworkMode::Bridge,
+                4,
+            ),
+            (
+                Layout::Dedicated {
+                    brokers: 3,
+                    controllers: 1,
+                },
+                NetworkMode::Host,
+                7,
+            ),
         ] {
             let mut spec = spec(layout, network);
             assert_eq!(ports_needed(&spec), wanted);
@@ -469,8 +741,16 @@ mod tests {
 
     #[test]
     fn the_root_log_level_is_in_the_file_and_not_in_the_environment() {
-        let spec = ClusterConfig { config: [("log4j.root.loglevel".to_owned(), "WARN".to_owned())].into(), ..ClusterConfig::default() };
+        let spec = ClusterConfig {
+            config: [("log4j.root.loglevel".to_owned(), "WARN".to_owned())].into(),
+            ..ClusterConfig::default()
+        };
         assert!(!script_environment(&spec, false).contains_key(ROOT_LEVEL));
-        assert!(logging(&spec, "4.3.0").1.contains("level: \"WARN\"") && logging(&spec, "3.9.2").1.contains("rootLogger=WARN, stdout"));
+        assert!(
+            logging(&spec, "4.3.0").1.contains("level: \"WARN\"")
+                && logging(&spec, "3.9.2")
+                    .1
+                    .contains("rootLogger=WARN, stdout")
+        );
     }
 }

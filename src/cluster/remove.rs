@@ -1,4 +1,5 @@
-//! Removes everything that has one run's label: containers in any state, their anonymous volumes, and networks.
+//! Removes everything that has one run's label: containers in any state, their anonymous volumes,
+//! and networks.
 //!
 //! Idempotent, and safe while another process removes the same run.
 
@@ -17,9 +18,11 @@ use super::{ClusterError, RunId};
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for the emergency cleanup to reach the engine.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Consecutive empty listings required after an interrupted start: a busy engine may still be processing its last request.
+/// Consecutive empty listings required after an interrupted start: a busy engine may still be
+/// processing its last request.
 const EMPTY_LISTINGS_AFTER_INTERRUPT: u32 = 3;
-/// Pause between attempts: the engine cannot remove a network while it is still busy with one of its containers.
+/// Pause between attempts: the engine cannot remove a network while it is still busy with one of
+/// its containers.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 /// Counts of removed objects.
@@ -34,32 +37,59 @@ pub(crate) struct Removed {
 impl Removed {
     /// Formats the counts: "3 containers, 1 network".
     pub(crate) fn words(&self) -> String {
-        let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
-        format!("{}, {}", count(self.containers, "container"), count(self.networks, "network"))
+        let count = |count: usize, noun: &str| {
+            format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+        };
+        format!(
+            "{}, {}",
+            count(self.containers, "container"),
+            count(self.networks, "network")
+        )
     }
 }
 
 /// Removes a run's objects until none is listed.
 ///
 /// # Errors
-/// The engine's error or [`ClusterError::NotRemoved`] if objects remain after a minute; [`ClusterError::EngineTooSlow`] if no listing
-/// returns.
+/// The engine's error or [`ClusterError::NotRemoved`] if objects remain after a minute;
+/// [`ClusterError::EngineTooSlow`] if no listing returns.
 pub(crate) async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterError> {
     run_within(daemon, run, REMOVE_TIMEOUT).await
 }
 
 /// As [`run`], with another time limit.
-pub(super) async fn run_within(daemon: &Daemon, run: &str, within: Duration) -> Result<Removed, ClusterError> {
+pub(super) async fn run_within(
+    daemon: &Daemon,
+    run: &str,
+    within: Duration,
+) -> Result<Removed, ClusterError> {
     until_gone(daemon, run, 1, within).await
 }
 
-/// Removes a run until `empty_listings` consecutive listings are empty. Errors are retried, because the engine may be restarting.
-async fn until_gone(daemon: &Daemon, run: &str, empty_listings: u32, within: Duration) -> Result<Removed, ClusterError> {
-    let mut removal = Removal { daemon, run, removed: Removed::default(), left: None, failed: None, failing: None };
+/// Removes a run until `empty_listings` consecutive listings are empty. Errors are retried, because
+/// the engine may be restarting.
+async fn until_gone(
+    daemon: &Daemon,
+    run: &str,
+    empty_listings: u32,
+    within: Duration,
+) -> Result<Removed, ClusterError> {
+    let mut removal = Removal {
+        daemon,
+        run,
+        removed: Removed::default(),
+        left: None,
+        failed: None,
+        failing: None,
+    };
     let attempts = async {
         let mut empty = 0;
         loop {
-            empty = if removal.attempt().await { empty + 1 } else { 0 };
+            empty = if removal.attempt().await {
+                empty + 1
+            } else {
+                0
+            };
             if empty == empty_listings {
                 return;
             }
@@ -87,7 +117,8 @@ struct Removal<'a> {
 }
 
 impl Removal<'_> {
-    /// Lists the run's objects and tries to remove each, even if others fail. Returns whether the listing was empty.
+    /// Lists the run's objects and tries to remove each, even if others fail. Returns whether the
+    /// listing was empty.
     async fn attempt(&mut self) -> bool {
         let left = inventory::of_run(self.daemon, self.run).await;
         let is_gone = match left {
@@ -108,7 +139,12 @@ impl Removal<'_> {
     }
 
     async fn containers(&mut self, left: &RunObjects) {
-        let outcomes = join_all(left.containers.iter().map(|one| container(self.daemon, &one.id, true))).await;
+        let outcomes = join_all(
+            left.containers
+                .iter()
+                .map(|one| container(self.daemon, &one.id, true)),
+        )
+        .await;
         for (container, outcome) in left.containers.iter().zip(outcomes) {
             match outcome {
                 Ok(by_this_call) => self.removed.containers += usize::from(by_this_call),
@@ -131,7 +167,12 @@ impl Removal<'_> {
     /// Removes the volume that marks a kept cluster.
     async fn volumes(&mut self, left: &RunObjects) {
         for volume in &left.volumes {
-            match self.daemon.client().remove_volume(&volume.id, None::<RemoveVolumeOptions>).await {
+            match self
+                .daemon
+                .client()
+                .remove_volume(&volume.id, None::<RemoveVolumeOptions>)
+                .await
+            {
                 Ok(()) => {}
                 Err(error) if matches!(status_of(&error), Some(404 | 409)) => {}
                 Err(error) => self.fail("volume", &volume.name, error),
@@ -140,26 +181,45 @@ impl Removal<'_> {
     }
 
     fn fail(&mut self, kind: &str, name: &str, error: Error) {
-        self.failing.get_or_insert_with(|| engine_error(format!("remove the {kind} {name}"))(error));
+        self.failing
+            .get_or_insert_with(|| engine_error(format!("remove the {kind} {name}"))(error));
     }
 
     fn error(self, within: Duration) -> ClusterError {
         match (self.failing.or(self.failed), self.left) {
             (Some(error), _) => error,
-            (None, Some(left)) => ClusterError::NotRemoved { run: self.run.to_owned(), left, within },
-            (None, None) => ClusterError::EngineTooSlow { doing: format!("list the remaining resources of {}", self.run), within },
+            (None, Some(left)) => ClusterError::NotRemoved {
+                run: self.run.to_owned(),
+                left,
+                within,
+            },
+            (None, None) => ClusterError::EngineTooSlow {
+                doing: format!("list the remaining resources of {}", self.run),
+                within,
+            },
         }
     }
 }
 
-/// Removes a container with its anonymous volumes. Returns `false` if it is already gone, is being removed by another caller, or is running
-/// and `force` is not set.
+/// Removes a container with its anonymous volumes. Returns `false` if it is already gone, is being
+/// removed by another caller, or is running and `force` is not set.
 ///
 /// # Errors
 /// Any other error from the engine.
-pub(super) async fn container(daemon: &Daemon, id_or_name: &str, force: bool) -> Result<bool, Error> {
-    let options = RemoveContainerOptionsBuilder::new().force(force).v(true).build();
-    match daemon.client().remove_container(id_or_name, Some(options)).await {
+pub(super) async fn container(
+    daemon: &Daemon,
+    id_or_name: &str,
+    force: bool,
+) -> Result<bool, Error> {
+    let options = RemoveContainerOptionsBuilder::new()
+        .force(force)
+        .v(true)
+        .build();
+    match daemon
+        .client()
+        .remove_container(id_or_name, Some(options))
+        .await
+    {
         Ok(()) => Ok(true),
         Err(error) if matches!(status_of(&error), Some(404 | 409)) => Ok(false),
         Err(error) => Err(error),
@@ -167,14 +227,24 @@ pub(super) async fn container(daemon: &Daemon, id_or_name: &str, force: bool) ->
 }
 
 fn names(left: &RunObjects) -> String {
-    let others = left.networks.iter().chain(&left.volumes).map(|object| object.name.as_str());
-    left.containers.iter().map(|container| container.name.as_str()).chain(others).collect::<Vec<_>>().join(", ")
+    let others = left
+        .networks
+        .iter()
+        .chain(&left.volumes)
+        .map(|object| object.name.as_str());
+    left.containers
+        .iter()
+        .map(|container| container.name.as_str())
+        .chain(others)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
-/// Emergency cleanup: removes a run from code that cannot await, such as a panic hook, a drop or the second Ctrl-C.
+/// Emergency cleanup: removes a run from code that cannot await, such as a panic hook, a drop or
+/// the second Ctrl-C.
 ///
-/// Cheap to clone. It fires at most once across all clones, and never after an orderly teardown. It blocks the calling thread for at most
-/// 30 s longer than [`run`].
+/// Cheap to clone. It fires at most once across all clones, and never after an orderly teardown. It
+/// blocks the calling thread for at most 30 s longer than [`run`].
 #[derive(Clone, Debug)]
 pub(crate) struct LastResort(Arc<CleanupTarget>);
 
@@ -187,7 +257,11 @@ struct CleanupTarget {
 
 impl LastResort {
     pub(crate) fn armed(address: &str, run: &RunId) -> Self {
-        Self(Arc::new(CleanupTarget { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
+        Self(Arc::new(CleanupTarget {
+            address: address.to_owned(),
+            run: run.clone(),
+            is_armed: AtomicBool::new(true),
+        }))
     }
 
     /// Disables the cleanup, because the run was removed or is kept.
@@ -206,13 +280,25 @@ impl LastResort {
         let target = Arc::clone(&self.0);
         // Use a separate thread and runtime, because the caller's runtime may be shutting down.
         let removal = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(no_runtime)?;
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .map_err(no_runtime)?;
             runtime.block_on(async {
                 let daemon = connect_with_retries(&target.address).await?;
-                until_gone(&daemon, target.run.as_str(), EMPTY_LISTINGS_AFTER_INTERRUPT, REMOVE_TIMEOUT).await
+                until_gone(
+                    &daemon,
+                    target.run.as_str(),
+                    EMPTY_LISTINGS_AFTER_INTERRUPT,
+                    REMOVE_TIMEOUT,
+                )
+                .await
             })
         });
-        removal.join().map_err(|_| no_runtime(std::io::Error::other("the cleanup thread panicked")))?.map(drop)
+        removal
+            .join()
+            .map_err(|_| no_runtime(std::io::Error::other("the cleanup thread panicked")))?
+            .map(drop)
     }
 }
 
@@ -229,14 +315,23 @@ async fn connect_with_retries(address: &str) -> Result<Daemon, ClusterError> {
     };
     tokio::time::timeout(CONNECT_TIMEOUT, attempts)
         .await
-        .map_err(|_| last_error.unwrap_or_else(|| ClusterError::EngineTooSlow { doing: "respond".to_owned(), within: CONNECT_TIMEOUT }))
+        .map_err(|_| {
+            last_error.unwrap_or_else(|| ClusterError::EngineTooSlow {
+                doing: "respond".to_owned(),
+                within: CONNECT_TIMEOUT,
+            })
+        })
 }
 
 fn no_runtime(source: std::io::Error) -> ClusterError {
-    ClusterError::File { path: "emergency cleanup thread".into(), source }
+    ClusterError::File {
+        path: "emergency cleanup thread".into(),
+        source,
+    }
 }
 
-/// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future that holds it.
+/// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future
+/// that holds it.
 #[derive(Debug)]
 pub(crate) struct CleanupGuard(pub(crate) LastResort);
 
@@ -260,10 +355,21 @@ mod tests {
         crate::clock::loopback::pace_time();
         let requests = AtomicUsize::new(0);
         let engine = FakeEngine::start(move |path| {
-            let lists = [("/containers/", "[]"), ("/networks", "[]"), ("/volumes", r#"{"Volumes":[]}"#)];
+            let lists = [
+                ("/containers/", "[]"),
+                ("/networks", "[]"),
+                ("/volumes", r#"{"Volumes":[]}"#),
+            ];
             let (_, nothing) = lists.into_iter().find(|(list, _)| path.starts_with(list))?;
             let is_up = requests.fetch_add(1, Ordering::SeqCst) >= 4;
-            Some(if is_up { ("200 OK", nothing.to_owned()) } else { ("500 Internal Server Error", r#"{"message":"not yet"}"#.to_owned()) })
+            Some(if is_up {
+                ("200 OK", nothing.to_owned())
+            } else {
+                (
+                    "500 Internal Server Error",
+                    r#"{"message":"not yet"}"#.to_owned(),
+                )
+            })
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         assert_eq!(run(&daemon, "some-run").await.unwrap(), Removed::default());
@@ -272,7 +378,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_persistent_engine_error_is_returned_with_its_message() {
-        let engine = FakeEngine::start(|_| Some(("500 Internal Server Error", r#"{"message":"broken for good"}"#.to_owned())));
+        let engine = FakeEngine::start(|_| {
+            Some((
+                "500 Internal Server Error",
+                r#"{"message":"broken for good"}"#.to_owned(),
+            ))
+        });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let error = run(&daemon, "some-run").await.unwrap_err();
         assert!(error.to_string().contains("broken for good"), "{error}");
@@ -282,29 +393,59 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_permanent_failure_is_reported_and_does_not_block_other_removals() {
         crate::clock::loopback::pace_time();
-        let object =
-            |name: &str| format!(r#"{{"Id":"{name}","Names":["/{name}"],"Name":"{name}","Labels":{{"{}":"some-run"}}}}"#, labels::RUN);
-        let volume = object("mark").replace(r#""Labels""#, r#""Driver":"local","Mountpoint":"","Scope":"local","Options":{},"Labels""#);
+        let object = |name: &str| {
+            format!(
+                r#"{{"Id":"{name}","Names":["/{name}"],"Name":"{name}","Labels":{{"{}":"some-run"}}}}"#,
+                labels::RUN
+            )
+        };
+        let volume = object("mark").replace(
+            r#""Labels""#,
+            r#""Driver":"local","Mountpoint":"","Scope":"local","Options":{},"Labels""#,
+        );
         let lists = [
-            ("/containers/json", format!("[{},{}]", object("stuck"), object("good"))),
+            (
+                "/containers/json",
+                format!("[{},{}]", object("stuck"), object("good")),
+            ),
             ("/networks?", format!("[{}]", object("net"))),
             ("/volumes?", format!(r#"{{"Volumes":[{volume}]}}"#)),
         ];
         let engine = FakeEngine::start(move |path| {
-            let list = lists.iter().find(|(list, _)| path.starts_with(list)).map(|(_, list)| list.clone());
+            let list = lists
+                .iter()
+                .find(|(list, _)| path.starts_with(list))
+                .map(|(_, list)| list.clone());
             let removed = if path.contains("stuck") {
-                ("500 Internal Server Error", r#"{"message":"device or resource busy"}"#.to_owned())
+                (
+                    "500 Internal Server Error",
+                    r#"{"message":"device or resource busy"}"#.to_owned(),
+                )
             } else {
                 ("204 No Content", String::new())
             };
             Some(list.map_or(removed, |list| ("200 OK", list)))
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
-        let error = run_within(&daemon, "some-run", Duration::from_millis(600)).await.unwrap_err().to_string();
-        assert!(error.contains("container stuck") && error.contains("device or resource busy"), "{error}");
+        let error = run_within(&daemon, "some-run", Duration::from_millis(600))
+            .await
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.contains("container stuck") && error.contains("device or resource busy"),
+            "{error}"
+        );
         let requests = engine.requests();
-        for name in ["/containers/stuck", "/containers/good", "/networks/net", "/volumes/mark"] {
-            assert!(requests.iter().filter(|path| path.contains(name)).count() >= 2, "{name}: {requests:?}");
+        for name in [
+            "/containers/stuck",
+            "/containers/good",
+            "/networks/net",
+            "/volumes/mark",
+        ] {
+            assert!(
+                requests.iter().filter(|path| path.contains(name)).count() >= 2,
+                "{name}: {requests:?}"
+            );
         }
     }
 
@@ -318,7 +459,10 @@ mod tests {
         let path = std::path::PathBuf::from(address.trim_start_matches("unix://"));
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let _listener = tokio::net::UnixListener::bind(&path).unwrap();
-        let bounded = tokio::time::timeout(REMOVE_TIMEOUT + Duration::from_secs(1), run(&daemon, "some-run"));
+        let bounded = tokio::time::timeout(
+            REMOVE_TIMEOUT + Duration::from_secs(1),
+            run(&daemon, "some-run"),
+        );
         let error = bounded.await.unwrap().unwrap_err();
         assert!(error.to_string().contains("list"), "{error}");
         std::fs::remove_dir_all(path.parent().unwrap()).unwrap();
@@ -327,13 +471,27 @@ mod tests {
     #[tokio::test]
     async fn only_not_found_and_conflict_are_ignored_when_removing_a_container() {
         let engine = FakeEngine::start(|path| {
-            let status =
-                ["204 No Content", "409 Conflict", "500 Internal Server Error"].into_iter().find(|status| path.contains(&status[..3]))?;
+            let status = [
+                "204 No Content",
+                "409 Conflict",
+                "500 Internal Server Error",
+            ]
+            .into_iter()
+            .find(|status| path.contains(&status[..3]))?;
             Some((status, r#"{"message":"so it is"}"#.to_owned()))
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
-        for (name, expected) in [("of-204", Some(true)), ("of-409", Some(false)), ("of-404", Some(false)), ("of-500", None)] {
-            assert_eq!(container(&daemon, name, true).await.ok(), expected, "{name}");
+        for (name, expected) in [
+            ("of-204", Some(true)),
+            ("of-409", Some(false)),
+            ("of-404", Some(false)),
+            ("of-500", None),
+        ] {
+            assert_eq!(
+                container(&daemon, name, true).await.ok(),
+                expected,
+                "{name}"
+            );
         }
     }
 }

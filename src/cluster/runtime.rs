@@ -1,6 +1,8 @@
-//! Where Kafka runs: a [`Runtime`] starts or attaches to a cluster, and the resulting [`Deployment`] lasts until teardown.
+//! Where Kafka runs: a [`Runtime`] starts or attaches to a cluster, and the resulting
+//! [`Deployment`] lasts until teardown.
 //!
-//! `run` sees clusters only through these traits. Node actions are in the supertrait [`Cluster`]; `docker::runtime` implements both.
+//! `run` sees clusters only through these traits. Node actions are in the supertrait [`Cluster`];
+//! `docker::runtime` implements both.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -70,7 +72,10 @@ pub struct Truncation {
 
 impl Capability {
     pub(crate) fn requires_kraft(self) -> bool {
-        matches!(self, Self::Upgrade | Self::Features | Self::Replace | Self::NewAddress | Self::Acls)
+        matches!(
+            self,
+            Self::Upgrade | Self::Features | Self::Replace | Self::NewAddress | Self::Acls
+        )
     }
 }
 
@@ -81,17 +86,30 @@ pub(crate) trait Runtime: Send + Sync {
     fn check_machine(&self, _: Capability) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
-    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
-    /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.
-    fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
-    /// The total and the free bytes of the disk that the brokers of a new cluster would share, if they can be read.
+    /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is
+    /// cancelled.
+    fn start<'a>(
+        &'a self,
+        spec: &'a ClusterConfig,
+        run: &'a RunId,
+        options: &'a UpOptions,
+    ) -> Operation<'a, Arc<dyn Deployment>>;
+    /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is
+    /// ready.
+    fn attach<'a>(
+        &'a self,
+        spec: &'a ClusterConfig,
+        options: &'a UpOptions,
+    ) -> Operation<'a, Option<Arc<dyn Deployment>>>;
+    /// The total and the free bytes of the disk that the brokers of a new cluster would share, if
+    /// they can be read.
     fn volume(&self) -> BoxFuture<'_, Option<(u64, u64)>> {
         Box::pin(async { None })
     }
 }
 
-/// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`] has not.
+/// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`]
+/// has not.
 pub trait Deployment: Cluster {
     /// Whether it has a capability. Does no I/O.
     fn supports(&self, capability: Capability) -> bool;
@@ -112,7 +130,8 @@ pub trait Deployment: Cluster {
     fn needs_lease(&self) -> bool {
         false
     }
-    /// Keeps other runs from changing those brokers until [`Self::teardown`]. Fails if one is doing that.
+    /// Keeps other runs from changing those brokers until [`Self::teardown`]. Fails if one is doing
+    /// that.
     fn take_lease(&self) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
@@ -120,11 +139,13 @@ pub trait Deployment: Cluster {
     fn until_unsafe(&self) -> BoxFuture<'_, Option<String>> {
         Box::pin(async { None })
     }
-    /// Verifies that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
+    /// Verifies that the nodes which the plan may act on belong to this cluster. [`Self::teardown`]
+    /// removes what it leaves behind.
     fn identify_nodes(&self) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Returns the reason once the cluster has stopped responding without a fault of the run. `None`: its nodes are observed directly.
+    /// Returns the reason once the cluster has stopped responding without a fault of the run.
+    /// `None`: its nodes are observed directly.
     fn until_lost(&self) -> BoxFuture<'_, Option<String>> {
         Box::pin(async { None })
     }
@@ -132,15 +153,18 @@ pub trait Deployment: Cluster {
     fn group_journal(&self) -> Option<GroupJournal> {
         None
     }
-    /// How long a new connection to a healthy broker takes, where the network makes that noticeable.
+    /// How long a new connection to a healthy broker takes, where the network makes that
+    /// noticeable.
     fn connect_time(&self) -> Duration {
         Duration::ZERO
     }
-    /// Called before every kill, stop and pause. Waits until the cluster can spare the node, or rejects the fault.
+    /// Called before every kill, stop and pause. Waits until the cluster can spare the node, or
+    /// rejects the fault.
     fn admit_fault(&self, _: BrokerId, _: NodeAction) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Called while a repaired node is not serving. Returns whether the repair is repeated, so that an exit during start-up is not final.
+    /// Called while a repaired node is not serving. Returns whether the repair is repeated, so that
+    /// an exit during start-up is not final.
     fn repeat_repair(&self, _: BrokerId) -> Operation<'_, bool> {
         Box::pin(async { Ok(false) })
     }
@@ -148,8 +172,13 @@ pub trait Deployment: Cluster {
     fn confirm_repair(&self, _: BrokerId) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// Cuts the unflushed tail of each partition log of a node that is down, except in the `flushed` topics.
-    fn truncate_unflushed<'a>(&'a self, _: BrokerId, _flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
+    /// Cuts the unflushed tail of each partition log of a node that is down, except in the
+    /// `flushed` topics.
+    fn truncate_unflushed<'a>(
+        &'a self,
+        _: BrokerId,
+        _flushed: &'a BTreeSet<TopicName>,
+    ) -> Operation<'a, Truncation> {
         Box::pin(async { Err(ClusterError::Unsupported(Capability::PowerLoss.to_string())) })
     }
     /// The proxy between the brokers; `None` without [`Capability::SlowLinks`].
@@ -179,7 +208,8 @@ pub trait Deployment: Cluster {
     fn current_servers(&self) -> Option<Vec<HostPort>> {
         None
     }
-    /// Controller listeners that [`Cluster::nodes`] does not list, because their node IDs are unknown.
+    /// Controller listeners that [`Cluster::nodes`] does not list, because their node IDs are
+    /// unknown.
     fn other_controllers(&self) -> &[HostPort] {
         &[]
     }

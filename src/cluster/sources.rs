@@ -1,4 +1,5 @@
-//! The sources of the fallback Kafka image and of the Java engine, compiled into the program for `chaos setup`.
+//! The sources of the fallback Kafka image and of the Java engine, compiled into the program for
+//! `chaos setup`.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -19,7 +20,14 @@ pub(crate) fn extract(root: &Path) -> io::Result<()> {
         let path = root.join(path);
         fs::create_dir_all(path.parent().unwrap_or(root))?;
         fs::write(&path, content)?;
-        fs::set_permissions(&path, Permissions::from_mode(if content.starts_with(b"#!") { 0o755 } else { 0o644 }))?;
+        fs::set_permissions(
+            &path,
+            Permissions::from_mode(if content.starts_with(b"#!") {
+                0o755
+            } else {
+                0o644
+            }),
+        )?;
     }
     Ok(())
 }
@@ -36,11 +44,24 @@ mod tests {
         let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
         extract(folder.path()).unwrap();
         for part in ["images/kafka", "clients/java"] {
-            let diff = Command::new("diff").arg("-r").args([folder.path().join(part), checkout.join(part)]).output().unwrap();
-            assert!(diff.status.success(), "{}", String::from_utf8_lossy(&diff.stdout));
+            let diff = Command::new("diff")
+                .arg("-r")
+                .args([folder.path().join(part), checkout.join(part)])
+                .output()
+                .unwrap();
+            assert!(
+                diff.status.success(),
+                "{}",
+                String::from_utf8_lossy(&diff.stdout)
+            );
         }
-        let is_executable = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o100 != 0;
-        for path in FILES.iter().map(|(path, _)| *path).filter(|path| is_executable(&checkout.join(path))).chain([BUILD_KAFKA, BUILD_JAVA])
+        let is_executable =
+            |path: &Path| path.metadata().unwrap().permissions().mode() & 0o100 != 0;
+        for path in FILES
+            .iter()
+            .map(|(path, _)| *path)
+            .filter(|path| is_executable(&checkout.join(path)))
+            .chain([BUILD_KAFKA, BUILD_JAVA])
         {
             assert!(is_executable(&folder.path().join(path)), "{path}");
         }

@@ -1,4 +1,5 @@
-//! The addresses of a run's network. A node's address follows from its ID, so it is the same after a reconnect.
+//! The addresses of a run's network. A node's address follows from its ID, so it is the same after
+//! a reconnect.
 //!
 //! Nodes use the lower half of the subnet. The engine assigns the upper half to other containers.
 
@@ -26,7 +27,10 @@ impl Subnet {
     /// The upper half, for containers that are not nodes.
     pub(crate) fn upper_half(self) -> Self {
         let prefix = self.prefix + 1;
-        Self { base: self.base + (1 << (32 - prefix)), prefix }
+        Self {
+            base: self.base + (1 << (32 - prefix)),
+            prefix,
+        }
     }
 }
 
@@ -37,8 +41,14 @@ impl FromStr for Subnet {
     fn from_str(text: &str) -> Result<Self, String> {
         let read = || {
             let (base, prefix) = text.split_once('/')?;
-            let prefix = prefix.parse().ok().filter(|prefix| (1..=PREFIX_MAX).contains(prefix))?;
-            Some(Self { base: base.parse::<Ipv4Addr>().ok()?.to_bits() & (u32::MAX << (32 - prefix)), prefix })
+            let prefix = prefix
+                .parse()
+                .ok()
+                .filter(|prefix| (1..=PREFIX_MAX).contains(prefix))?;
+            Some(Self {
+                base: base.parse::<Ipv4Addr>().ok()?.to_bits() & (u32::MAX << (32 - prefix)),
+                prefix,
+            })
         };
         read().ok_or_else(|| text.to_owned())
     }
@@ -50,19 +60,32 @@ mod tests {
 
     #[test]
     fn nodes_have_the_lower_half_and_others_the_upper() {
-        let rows = [("172.19.0.0/16", "172.19.0.102", "172.19.128.0/17"), ("10.1.2.0/24", "10.1.2.102", "10.1.2.128/25")];
+        let rows = [
+            ("172.19.0.0/16", "172.19.0.102", "172.19.128.0/17"),
+            ("10.1.2.0/24", "10.1.2.102", "10.1.2.128/25"),
+        ];
         for (text, last, others) in rows {
             let subnet: Subnet = text.parse().unwrap();
             assert_eq!(subnet.address_of(BrokerId(101)).to_string(), last);
             assert_eq!(subnet.upper_half().to_string(), others);
             assert_eq!(subnet.to_string(), text);
         }
-        assert_eq!("172.19.4.1/16".parse::<Subnet>().unwrap().to_string(), "172.19.0.0/16");
+        assert_eq!(
+            "172.19.4.1/16".parse::<Subnet>().unwrap().to_string(),
+            "172.19.0.0/16"
+        );
     }
 
     #[test]
     fn a_subnet_without_room_for_nodes_is_rejected() {
-        for text in ["10.1.2.0/25", "fd00::/64", "10.1.2.0", "10.1.2.0/0", "10.1.2.0/x", ""] {
+        for text in [
+            "10.1.2.0/25",
+            "fd00::/64",
+            "10.1.2.0",
+            "10.1.2.0/0",
+            "10.1.2.0/x",
+            "",
+        ] {
             assert_eq!(text.parse::<Subnet>(), Err(text.to_owned()));
         }
     }

@@ -1,6 +1,7 @@
 //! Finds how much of a value must be random for a group's batches to compress by the planned ratio.
 //!
-//! A formula would miss the record headers and the codec's own costs, so this compresses sample batches and bisects.
+//! A formula would miss the record headers and the codec's own costs, so this compresses sample
+//! batches and bisects.
 
 use std::collections::BTreeMap;
 
@@ -44,25 +45,50 @@ fn calibrate(group: &ProducerSpec) -> Option<Calibration> {
     let mut high = 1.0;
     for _ in 0..BISECTIONS {
         let middle = low.midpoint(high);
-        *(if ratio(middle) < wanted { &mut low } else { &mut high }) = middle;
+        *(if ratio(middle) < wanted {
+            &mut low
+        } else {
+            &mut high
+        }) = middle;
     }
-    Some(Calibration { random_share: high, ratio: ratio(high) })
+    Some(Calibration {
+        random_share: high,
+        ratio: ratio(high),
+    })
 }
 
 pub(super) fn warning(group: &ProducerSpec) -> Option<String> {
     let wanted = group.profile.compression_ratio?;
     let Calibration { ratio, .. } = calibrate(group)?;
-    let text = format!("records of this size cannot have a `compression-ratio` of {wanted}; the nearest is {ratio:.2}");
+    let text = format!(
+        "records of this size cannot have a `compression-ratio` of {wanted}; the nearest is \
+         {ratio:.2}"
+    );
     ((ratio - wanted).abs() > ERROR_MAX * wanted).then_some(text)
 }
 
 /// The group's codec and `batch.size`. Without a codec, the ratio is that of lz4.
 fn settings(group: &ProducerSpec) -> (Codec, usize) {
     let is_relevant = |name: &str| name.starts_with("compression.") || name == "batch.size";
-    let relevant = BTreeMap::of(group.config.clone().into_iter().filter(|(name, _)| is_relevant(name)));
-    // The engines accept a few levels that the native producer lacks. The level hardly changes the ratio of these values.
-    let without_level = || BTreeMap::of(relevant.clone().into_iter().filter(|(name, _)| !name.ends_with(".level")));
-    let config = ProducerConfig::from_properties(&relevant).or_else(|_| ProducerConfig::from_properties(&without_level()));
+    let relevant = BTreeMap::of(
+        group
+            .config
+            .clone()
+            .into_iter()
+            .filter(|(name, _)| is_relevant(name)),
+    );
+    // The engines accept a few levels that the native producer lacks. The level hardly changes the
+    // ratio of these values.
+    let without_level = || {
+        BTreeMap::of(
+            relevant
+                .clone()
+                .into_iter()
+                .filter(|(name, _)| !name.ends_with(".level")),
+        )
+    };
+    let config = ProducerConfig::from_properties(&relevant)
+        .or_else(|_| ProducerConfig::from_properties(&without_level()));
     let config = config.unwrap_or_default();
     (config.compression.unwrap_or(Codec::Lz4), config.batch_bytes)
 }
@@ -76,7 +102,10 @@ fn sample_ratio(group: &ProducerSpec, random_share: f64, codec: Codec, plain_byt
         producer_seed_u64(0, &group.name, ProducerIndex(0), Purpose::Payload),
     );
     let mut payload = payload.varied(group.profile.max_size_bytes.map(capped), random_share);
-    let mut keys = group.record.keys.map(|count| Keys::new(count, 0).with_hot_key(group.profile.hot_key_ratio.unwrap_or(0.0)));
+    let mut keys = group
+        .record
+        .keys
+        .map(|count| Keys::new(count, 0).with_hot_key(group.profile.hot_key_ratio.unwrap_or(0.0)));
     let mut batch = BatchBuilder::new(usize::MAX / 2, plain_bytes);
     let mut sequence = 0;
     while sequence == 0 || batch.plain_bytes() < plain_bytes {
@@ -90,13 +119,20 @@ fn sample_ratio(group: &ProducerSpec, random_share: f64, codec: Codec, plain_byt
         sequence += 1;
     }
     let before = batch.plain_bytes();
-    batch.pack_with(Packing { codec, expected_ratio: 1.0 });
+    batch.pack_with(Packing {
+        codec,
+        expected_ratio: 1.0,
+    });
     batch.finish(None).len() as f64 / before as f64
 }
 
 #[test]
 fn other_records_compress_by_the_ratio_that_was_asked_for() {
-    for (codec, name) in [(Codec::Lz4, "lz4"), (Codec::Snappy, "snappy"), (Codec::Gzip { level: 6 }, "gzip")] {
+    for (codec, name) in [
+        (Codec::Lz4, "lz4"),
+        (Codec::Snappy, "snappy"),
+        (Codec::Gzip { level: 6 }, "gzip"),
+    ] {
         let mut group = super::fixtures::group();
         group.record.size_bytes = 1_000;
         group.config = [("compression.type".to_owned(), name.to_owned())].into();
@@ -106,12 +142,19 @@ fn other_records_compress_by_the_ratio_that_was_asked_for() {
             group
         };
         let share = random_share(&with_ratio(0.3));
-        let mut payload = Payload::new(1_000, "other", ProducerIndex(5), 0x5bd1_e995_9e37_79b9).varied(None, share);
-        let plain: Vec<u8> = (500..550).flat_map(|sequence| payload.write(sequence, 7).to_vec()).collect();
+        let mut payload = Payload::new(1_000, "other", ProducerIndex(5), 0x5bd1_e995_9e37_79b9)
+            .varied(None, share);
+        let plain: Vec<u8> = (500..550)
+            .flat_map(|sequence| payload.write(sequence, 7).to_vec())
+            .collect();
         let mut compressed = Vec::new();
         codec.compress(&plain, &mut compressed);
         let ratio = compressed.len() as f64 / plain.len() as f64;
         assert!((0.27..0.33).contains(&ratio), "{name}: {ratio}");
-        assert_eq!([0.3, 0.001].map(|ratio| warning(&with_ratio(ratio)).is_some()), [false, true], "{name}");
+        assert_eq!(
+            [0.3, 0.001].map(|ratio| warning(&with_ratio(ratio)).is_some()),
+            [false, true],
+            "{name}"
+        );
     }
 }

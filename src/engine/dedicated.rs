@@ -41,26 +41,57 @@ pub(super) struct WorkHandle {
 
 impl Work {
     pub(super) fn new() -> Self {
-        Self { clients: Vec::new(), reporters: Vec::new(), drained: None, end: watch::Sender::new(Moment(u64::MAX)) }
+        Self {
+            clients: Vec::new(),
+            reporters: Vec::new(),
+            drained: None,
+            end: watch::Sender::new(Moment(u64::MAX)),
+        }
     }
 
     /// Starts the work on a new thread. The error names `group` if the thread cannot be started.
-    pub(super) fn start(self, thread: &str, group: &str, context: &EngineContext) -> Result<Box<dyn GroupHandle>, EngineError> {
-        let failed = |source| EngineError::Thread { group: group.to_owned(), source };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+    pub(super) fn start(
+        self,
+        thread: &str,
+        group: &str,
+        context: &EngineContext,
+    ) -> Result<Box<dyn GroupHandle>, EngineError> {
+        let failed = |source| EngineError::Thread {
+            group: group.to_owned(),
+            source,
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(failed)?;
         let (mut handle, work) = self.split(context.clone());
-        handle.thread = Some(std::thread::Builder::new().name(thread.to_owned()).spawn(move || runtime.block_on(work)).map_err(failed)?);
+        handle.thread = Some(
+            std::thread::Builder::new()
+                .name(thread.to_owned())
+                .spawn(move || runtime.block_on(work))
+                .map_err(failed)?,
+        );
         Ok(Box::new(handle))
     }
 
-    /// The handle, and the future that runs all tasks until the drain ends or the handle is dropped.
-    pub(super) fn split(mut self, context: EngineContext) -> (WorkHandle, impl Future<Output = ()>) {
+    /// The handle, and the future that runs all tasks until the drain ends or the handle is
+    /// dropped.
+    pub(super) fn split(
+        mut self,
+        context: EngineContext,
+    ) -> (WorkHandle, impl Future<Output = ()>) {
         let (drain, draining) = oneshot::channel();
         let (finished, done) = oneshot::channel();
         let cancel = CancellationToken::new();
         let closed = CancellationToken::new();
-        let handle =
-            WorkHandle { clock: context.clock.clone(), end: self.end, drain: Some(drain), cancel: cancel.clone(), thread: None, done };
+        let handle = WorkHandle {
+            clock: context.clock.clone(),
+            end: self.end,
+            drain: Some(drain),
+            cancel: cancel.clone(),
+            thread: None,
+            done,
+        };
         let work = async move {
             let clients = async {
                 let mut clients = JoinSet::from_iter(self.clients);
@@ -75,8 +106,16 @@ impl Work {
                     report(second, at, is_last);
                 }
             };
-            let seconds = each_second(&context.clock, context.clock.now().max(context.load_start), context.steady, &closed, report);
-            cancel.run_until_cancelled(async { tokio::join!(clients, seconds) }).await;
+            let seconds = each_second(
+                &context.clock,
+                context.clock.now().max(context.load_start),
+                context.steady,
+                &closed,
+                report,
+            );
+            cancel
+                .run_until_cancelled(async { tokio::join!(clients, seconds) })
+                .await;
             // The receiver is gone if the run was aborted.
             let _ = finished.send(());
         };
@@ -109,7 +148,8 @@ impl Drop for WorkHandle {
     }
 }
 
-/// A thread for the tasks that supervise processes. Dropping it drops every task, which kills the processes that remain.
+/// A thread for the tasks that supervise processes. Dropping it drops every task, which kills the
+/// processes that remain.
 #[derive(Debug)]
 pub(super) struct TaskThread {
     pub(super) runtime: Handle,
@@ -119,12 +159,20 @@ pub(super) struct TaskThread {
 
 impl TaskThread {
     pub(super) fn start(name: &str) -> std::io::Result<Self> {
-        let owned_runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let owned_runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
         let stop = CancellationToken::new();
         let runtime = owned_runtime.handle().clone();
         let stopped = stop.clone().cancelled_owned();
-        let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || owned_runtime.block_on(stopped))?;
-        Ok(Self { runtime, stop, thread: Some(thread) })
+        let thread = std::thread::Builder::new()
+            .name(name.to_owned())
+            .spawn(move || owned_runtime.block_on(stopped))?;
+        Ok(Self {
+            runtime,
+            stop,
+            thread: Some(thread),
+        })
     }
 }
 

@@ -12,8 +12,21 @@ use crate::record::evidence::{Observation, Observations, Signal, Stage};
 /// A client in another process reports a kind of log line with its number of occurrences.
 pub(super) type Warning = (u64, String);
 
-pub(super) fn responded(into: &mut Observations, api: ApiKey, node: BrokerId, round_trip: Duration) {
-    into.add(Signal::Responses { api: Some(api as i16) }, Some(node), 1, round_trip, String::new);
+pub(super) fn responded(
+    into: &mut Observations,
+    api: ApiKey,
+    node: BrokerId,
+    round_trip: Duration,
+) {
+    into.add(
+        Signal::Responses {
+            api: Some(api as i16),
+        },
+        Some(node),
+        1,
+        round_trip,
+        String::new,
+    );
 }
 
 pub(super) fn failed(at: FailedAt) -> Signal {
@@ -29,14 +42,33 @@ pub(super) fn failed(at: FailedAt) -> Signal {
 }
 
 pub(super) fn of_problems(problems: Problems) -> Vec<Observation> {
-    let observation = |Problem { kind, node, count, longest, message }| {
+    let observation = |Problem {
+                           kind,
+                           node,
+                           count,
+                           longest,
+                           message,
+                       }| {
         let signal = match kind {
-            ProblemKind::Error(api, code) => Signal::Error { api: Some(api as i16), code: code.0 },
-            ProblemKind::Throttled(api) => Signal::Throttled { api: Some(api as i16) },
-            ProblemKind::Waiting(api) => Signal::Waiting { api: Some(api as i16) },
+            ProblemKind::Error(api, code) => Signal::Error {
+                api: Some(api as i16),
+                code: code.0,
+            },
+            ProblemKind::Throttled(api) => Signal::Throttled {
+                api: Some(api as i16),
+            },
+            ProblemKind::Waiting(api) => Signal::Waiting {
+                api: Some(api as i16),
+            },
             ProblemKind::Failed(at) => failed(at),
         };
-        Observation { signal, node: Some(node), count, max_us: crate::clock::micros(longest), text: Masked::new(&message) }
+        Observation {
+            signal,
+            node: Some(node),
+            count,
+            max_us: crate::clock::micros(longest),
+            text: Masked::new(&message),
+        }
     };
     problems.0.into_iter().map(observation).collect()
 }
@@ -45,13 +77,19 @@ pub(super) fn of_warnings(warnings: Vec<Warning>) -> impl Iterator<Item = Observ
     warnings.into_iter().flat_map(|(count, line)| {
         let mut logged = Observations::default();
         logged.add_line(&Masked::new(&line));
-        logged.take_all().into_iter().map(move |one| Observation { count, ..one })
+        logged
+            .take_all()
+            .into_iter()
+            .map(move |one| Observation { count, ..one })
     })
 }
 
 /// The evidence of these events, added up over all seconds.
 #[cfg(test)]
-pub(super) fn sum_of(events: impl IntoIterator<Item = crate::record::event::TimedEvent>, name: &str) -> Vec<Observation> {
+pub(super) fn sum_of(
+    events: impl IntoIterator<Item = crate::record::event::TimedEvent>,
+    name: &str,
+) -> Vec<Observation> {
     use crate::record::course::RunEvent;
     use crate::record::evidence::Source;
     let mut sum = Observations::default();

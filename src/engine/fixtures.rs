@@ -9,7 +9,8 @@ use crate::model::{Active, EngineKind, Load, RecordSpec};
 use crate::plan::Scenario;
 use crate::record::event::RunStarted;
 
-/// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it can.
+/// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it
+/// can.
 pub(crate) fn group() -> ProducerSpec {
     ProducerSpec {
         name: "g".to_owned(),
@@ -18,8 +19,14 @@ pub(crate) fn group() -> ProducerSpec {
         share: None,
         topics: vec!["orders".into()],
         load: Load::Max,
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
+        record: RecordSpec {
+            size_bytes: 100,
+            keys: None,
+        },
+        active: Active {
+            from: Duration::ZERO,
+            until: None,
+        },
         ramp: Duration::ZERO,
         config: [].into(),
         bootstrap: None,
@@ -53,16 +60,25 @@ pub(crate) fn context(clock: &Clock, load_start: Moment, events: EventSink) -> E
     }
 }
 
-/// A plan's consumers and requesters, and its producers or each worker's share of them. All run on the caller's runtime, and so in its
-/// virtual time.
-pub(crate) fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<Box<dyn Workload + 'a>> {
+/// A plan's consumers and requesters, and its producers or each worker's share of them. All run on
+/// the caller's runtime, and so in its virtual time.
+pub(crate) fn on_this_runtime<'a>(
+    plan: &'a Scenario,
+    shares: &[Share],
+) -> Vec<Box<dyn Workload + 'a>> {
     let producers = || producers::workloads(plan).into_iter().map(Result::unwrap);
-    let mut all: Vec<Box<dyn Workload + 'a>> = vec![Box::new(Local::Consumers(plan)), Box::new(Local::Requesters(plan))];
+    let mut all: Vec<Box<dyn Workload + 'a>> = vec![
+        Box::new(Local::Consumers(plan)),
+        Box::new(Local::Requesters(plan)),
+    ];
     if shares.is_empty() {
         all.extend(producers());
     }
     for (worker, share) in (1..).zip(shares) {
-        all.extend(producers().map(|group| Box::new(Local::Producers(plan, group, worker, share.clone())) as _));
+        all.extend(
+            producers()
+                .map(|group| Box::new(Local::Producers(plan, group, worker, share.clone())) as _),
+        );
     }
     all
 }
@@ -77,11 +93,23 @@ enum Local<'a> {
 impl Workload for Local<'_> {
     fn describe(&self, _: &mut RunStarted) {}
 
-    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(
+        &'a self,
+        brokers: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
         Box::pin(async move {
             let work = match self {
                 Self::Consumers(plan) => {
-                    let state = |spec| consumers::ConsumerState::of(plan, spec, Default::default(), brokers, context);
+                    let state = |spec| {
+                        consumers::ConsumerState::of(
+                            plan,
+                            spec,
+                            Default::default(),
+                            brokers,
+                            context,
+                        )
+                    };
                     consumers::work(plan.consumers.iter().map(state).collect())
                 }
                 Self::Requesters(plan) => requesters::work(&plan.requesters, brokers, context),

@@ -1,7 +1,8 @@
 //! Engines: the client implementations that generate a group's load, and their metrics.
 //!
-//! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events to the run's [`EventSink`]. `run` calls
-//! engines through `workload`; schedules and payloads are in `load`.
+//! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events
+//! to the run's [`EventSink`]. `run` calls engines through `workload`; schedules and payloads are
+//! in `load`.
 
 mod apps;
 mod bootstrap;
@@ -49,10 +50,12 @@ use crate::load::content::Contents;
 use crate::model::ProducerSpec;
 use crate::record::channel::EventSink;
 
-/// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
+/// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay
+/// accurate to a few microseconds.
 pub const RECORDS_PER_BURST: usize = 16;
 
-/// Bursts that a sender sends before it yields: about 100 us, so that yielding (two system calls) costs little.
+/// Bursts that a sender sends before it yields: about 100 us, so that yielding (two system calls)
+/// costs little.
 pub const BURSTS_PER_TURN: usize = 32;
 
 /// The run's settings that an engine needs; the same for all groups.
@@ -105,7 +108,8 @@ pub struct Stage {
 
 /// A client implementation that can generate a group's load.
 pub trait Engine: Debug + Send + Sync {
-    /// Checks a group's configuration without starting anything. `Ok` holds warnings about configured keys that have no effect.
+    /// Checks a group's configuration without starting anything. `Ok` holds warnings about
+    /// configured keys that have no effect.
     ///
     /// # Errors
     /// When the group could not be started with this configuration.
@@ -117,38 +121,50 @@ pub trait Engine: Debug + Send + Sync {
     /// Gives it the cluster's credentials, before [`Engine::prepare`].
     fn set_access(&self, _access: &Access) {}
 
-    /// Does a group's slow setup before the load's start time is fixed. Sends no records. Cancel-safe.
+    /// Does a group's slow setup before the load's start time is fixed. Sends no records.
+    /// Cancel-safe.
     ///
     /// # Errors
     /// If the client rejects the group, or a prerequisite is missing.
-    fn prepare<'a>(&'a self, group: &'a ProducerSpec, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(
+        &'a self,
+        group: &'a ProducerSpec,
+        stage: &'a Stage,
+    ) -> BoxFuture<'a, Result<(), EngineError>> {
         let _ = (group, stage);
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Starts a group on the current tokio runtime. It sends from `context.load_start + active.from` until `active.until` or
-    /// [`GroupHandle::stop_sending`].
-    fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext)
-    -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+    /// Starts a group on the current tokio runtime. It sends from
+    /// `context.load_start + active.from` until `active.until` or [`GroupHandle::stop_sending`].
+    fn start<'a>(
+        &'a self,
+        group: &'a ProducerSpec,
+        context: &'a EngineContext,
+    ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 }
 
-/// A running group. Dropping it without [`GroupHandle::finish`] aborts its tasks and reports nothing more.
+/// A running group. Dropping it without [`GroupHandle::finish`] aborts its tasks and reports
+/// nothing more.
 pub trait GroupHandle: Debug + Send + Sync {
-    /// No record is due at or after `end`, which may be in the future. Records due earlier are still sent. The earliest `end` of all calls
-    /// applies.
+    /// No record is due at or after `end`, which may be in the future. Records due earlier are
+    /// still sent. The earliest `end` of all calls applies.
     fn stop_sending(&self, end: Moment);
 
-    /// Waits at most `drain` until all due records are sent and have outcomes. Then closes every client and reports the remaining events
-    /// (open gaps, acknowledged ranges, totals). Implies `stop_sending(now)`; clients in another process stop when they receive it.
+    /// Waits at most `drain` until all due records are sent and have outcomes. Then closes every
+    /// client and reports the remaining events (open gaps, acknowledged ranges, totals). Implies
+    /// `stop_sending(now)`; clients in another process stop when they receive it.
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()>;
 
-    /// Resolves if the group fails and its metrics are invalid, also while it finishes. Call it only once.
+    /// Resolves if the group fails and its metrics are invalid, also while it finishes. Call it
+    /// only once.
     fn failed(&self) -> BoxFuture<'static, EngineError> {
         Box::pin(std::future::pending())
     }
 }
 
-/// Why a group could not be started. Always the plan's fault (exit code 2) unless a variant says otherwise.
+/// Why a group could not be started. Always the plan's fault (exit code 2) unless a variant says
+/// otherwise.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     /// The client rejected the group's configuration.
@@ -175,7 +191,8 @@ pub enum EngineError {
         /// Why, and what to do.
         hint: &'static str,
     },
-    /// The Java driver's image is missing or was built from other sources. An environment error (exit code 3).
+    /// The Java driver's image is missing or was built from other sources. An environment error
+    /// (exit code 3).
     #[error("group `{group}`: the Java driver image {image} {state}; build it with: {fix}")]
     ImageMissing {
         /// The group's name.
@@ -228,6 +245,17 @@ pub enum EngineError {
 impl EngineError {
     /// Whether the plan is at fault, as opposed to the environment (exit codes 2 and 3).
     pub(crate) fn is_plan_fault(&self) -> bool {
-        matches!(self, Self::Config { .. } | Self::ConsumerGroup { is_plan_fault: true, .. } | Self::App { is_plan_fault: true, .. })
+        matches!(
+            self,
+            Self::Config { .. }
+                | Self::ConsumerGroup {
+                    is_plan_fault: true,
+                    ..
+                }
+                | Self::App {
+                    is_plan_fault: true,
+                    ..
+                }
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! The proxy of a user's program: an application, a Compose service, a helper or a check. What it is denied becomes a warning.
+//! The proxy of a user's program: an application, a Compose service, a helper or a check. What it
+//! is denied becomes a warning.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,7 +23,8 @@ struct Program {
     /// As warnings name it.
     title: String,
     warnings: Warnings,
-    /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be restored.
+    /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be
+    /// restored.
     journal: Option<GroupJournal>,
     denied_write: Arc<DeniedWrite>,
     produced_bytes: Arc<AtomicU64>,
@@ -31,38 +33,57 @@ struct Program {
 impl ProxyOwner for Program {
     fn denied(&self, denial: &Denial) {
         let what = match denial {
-            Denial::OutsideNamespace(what) if self.journal.is_some() => format!("{what}; omit --bootstrap to allow that on a new cluster"),
+            Denial::OutsideNamespace(what) if self.journal.is_some() => {
+                format!("{what}; omit --bootstrap to allow that on a new cluster")
+            }
             Denial::OutsideNamespace(what) => what.clone(),
             Denial::Write(topic) => {
                 // It fails for every write but the first.
                 let _ = self.denied_write.set(topic.clone());
-                format!("a write to the existing topic {:?}; to allow that, add --allow-writes", topic.as_str())
+                format!(
+                    "a write to the existing topic {:?}; to allow that, add --allow-writes",
+                    topic.as_str()
+                )
             }
             Denial::Change(api, topic) => format!(
-                "{} on the existing topic {:?}; remove it from `existing-topics` to give the run a topic of that name",
+                "{} on the existing topic {:?}; remove it from `existing-topics` to give the run \
+                 a topic of that name",
                 api_name(*api),
                 topic.as_str()
             ),
         };
-        self.warnings.add(format!("the namespace denied a request of {}: {what}", self.title));
+        self.warnings.add(format!(
+            "the namespace denied a request of {}: {what}",
+            self.title
+        ));
     }
 
     fn unauthorized(&self, api: i16, code: ErrorCode) {
         if self.journal.is_some() {
-            self.warnings.add(format!("a broker returned {} to {} for {}; {}", code.name(), self.title, api_name(api), missing_acl(code)));
+            self.warnings.add(format!(
+                "a broker returned {} to {} for {}; {}",
+                code.name(),
+                self.title,
+                api_name(api),
+                missing_acl(code)
+            ));
         }
     }
 
     fn produced(&self, bytes: usize) {
-        self.produced_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.produced_bytes
+            .fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
     fn will_remove_group_config(&self, group: &str) -> bool {
-        self.journal.as_ref().is_none_or(|journal| journal.add(group))
+        self.journal
+            .as_ref()
+            .is_none_or(|journal| journal.add(group))
     }
 }
 
-/// What the plan's programs can reach. `None`: everything, because the run has the cluster to itself.
+/// What the plan's programs can reach. `None`: everything, because the run has the cluster to
+/// itself.
 pub(super) fn namespace(plan: &Scenario, context: SetupContext<'_>) -> Option<NamespaceSpec> {
     if plan.existing.is_none() && plan.namespace.is_none() {
         return None;
@@ -77,26 +98,57 @@ pub(super) fn namespace(plan: &Scenario, context: SetupContext<'_>) -> Option<Na
 
 /// Tells the user what a program can reach on an existing cluster.
 pub(super) fn reach(plan: &Scenario, title: &str) -> String {
-    let own = format!("{title} gets the run's own topics, groups and transactional IDs under the names that it uses");
-    let topics = Vec::from_iter(plan.existing_topics_of_programs().iter().map(|topic| format!("`{topic}`")));
+    let own = format!(
+        "{title} gets the run's own topics, groups and transactional IDs under the names that it \
+         uses"
+    );
+    let topics = Vec::from_iter(
+        plan.existing_topics_of_programs()
+            .iter()
+            .map(|topic| format!("`{topic}`")),
+    );
     if topics.is_empty() {
-        format!("{own}. It reaches none of yours; `existing-topics` in [[apps]] lets it read a topic.")
+        format!(
+            "{own}. It reaches none of yours; `existing-topics` in [[apps]] lets it read a topic."
+        )
     } else {
-        format!("{own}. Of your topics, it can read only {}, and write there only with --allow-writes.", crate::digits::listed(&topics))
+        format!(
+            "{own}. Of your topics, it can read only {}, and write there only with --allow-writes.",
+            crate::digits::listed(&topics)
+        )
     }
 }
 
 /// For a program that is not measured.
-pub(super) fn config(plan: &Scenario, context: SetupContext<'_>, title: String, group: &str) -> ProxyConfig {
+pub(super) fn config(
+    plan: &Scenario,
+    context: SetupContext<'_>,
+    title: String,
+    group: &str,
+) -> ProxyConfig {
     config_with(plan, context, title, group, Arc::default())
 }
 
-pub(super) fn config_of_app(plan: &Scenario, context: SetupContext<'_>, app: &str, denied_write: Arc<DeniedWrite>) -> ProxyConfig {
-    ProxyConfig { seed: plan.seed, ..config_with(plan, context, format!("`{app}`"), app, denied_write) }
+pub(super) fn config_of_app(
+    plan: &Scenario,
+    context: SetupContext<'_>,
+    app: &str,
+    denied_write: Arc<DeniedWrite>,
+) -> ProxyConfig {
+    ProxyConfig {
+        seed: plan.seed,
+        ..config_with(plan, context, format!("`{app}`"), app, denied_write)
+    }
 }
 
 /// `group` is the name that link faults refer to.
-fn config_with(plan: &Scenario, context: SetupContext<'_>, title: String, group: &str, denied_write: Arc<DeniedWrite>) -> ProxyConfig {
+fn config_with(
+    plan: &Scenario,
+    context: SetupContext<'_>,
+    title: String,
+    group: &str,
+    denied_write: Arc<DeniedWrite>,
+) -> ProxyConfig {
     let mut config = ProxyConfig::of(context.cluster, group, 0);
     config.namespace = namespace(plan, context);
     // The program gets its own tokens from the endpoint.

@@ -17,15 +17,27 @@ pub fn engine(kind: EngineKind) -> Result<Arc<dyn Engine>, EngineError> {
 }
 
 /// The plan's checks reject transactions on the native engine.
-pub(super) fn with_transactions(kind: EngineKind, transactions: Option<TransactionConfig>) -> Result<Arc<dyn Engine>, EngineError> {
+pub(super) fn with_transactions(
+    kind: EngineKind,
+    transactions: Option<TransactionConfig>,
+) -> Result<Arc<dyn Engine>, EngineError> {
     match kind {
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
-        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::LibrdkafkaEngine::new(transactions))),
-        #[cfg_attr(feature = "librdkafka", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
+        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::LibrdkafkaEngine::new(
+            transactions,
+        ))),
+        #[cfg_attr(
+            feature = "librdkafka",
+            expect(
+                unreachable_patterns,
+                reason = "compiled in every build, so that clippy sees it"
+            )
+        )]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),
-            hint: "this chaos was built without librdkafka: cargo build --release --features librdkafka",
+            hint: "this chaos was built without librdkafka: cargo build --release --features \
+                   librdkafka",
         }),
         EngineKind::Java => Ok(Arc::new(JavaEngine::new(transactions))),
     }
@@ -43,7 +55,11 @@ mod tests {
             assert!(librdkafka.is_ok());
         } else {
             let error = librdkafka.unwrap_err();
-            assert!(error.starts_with("engine `librdkafka` is not available: ") && error.contains("--features librdkafka"), "{error}");
+            assert!(
+                error.starts_with("engine `librdkafka` is not available: ")
+                    && error.contains("--features librdkafka"),
+                "{error}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The producers and requesters of a worker. Unlike the coordinator's workloads, they know the cluster only by its addresses.
+//! The producers and requesters of a worker. Unlike the coordinator's workloads, they know the
+//! cluster only by its addresses.
 
 use super::producers::Producers;
 use super::share::Share;
@@ -17,13 +18,28 @@ pub(crate) struct Clients<'a> {
 
 impl<'a> Clients<'a> {
     /// Checks that this build can run them.
-    pub(crate) fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
+    pub(crate) fn of(
+        plan: &'a Scenario,
+        share: &Share,
+        nodes: &[Node],
+        access: &Access,
+    ) -> Result<Self, EngineError> {
         let is_divided = |group: &str| share.divided(group).is_some();
-        let producers = producers::groups(plan, is_divided).into_iter().collect::<Result<Vec<_>, _>>()?;
+        let producers = producers::groups(plan, is_divided)
+            .into_iter()
+            .collect::<Result<Vec<_>, _>>()?;
         for group in &producers {
             group.connect(nodes, access)?;
         }
-        Ok(Self { producers, requesters: plan.requesters.iter().filter(|group| is_divided(&group.name)).cloned().collect() })
+        Ok(Self {
+            producers,
+            requesters: plan
+                .requesters
+                .iter()
+                .filter(|group| is_divided(&group.name))
+                .cloned()
+                .collect(),
+        })
     }
 
     pub(crate) async fn start(

@@ -1,4 +1,5 @@
-//! The engine-independent schedule of a group: which producers share a client, and when records are due.
+//! The engine-independent schedule of a group: which producers share a client, and when records are
+//! due.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,7 +13,9 @@ use crate::model::{Arrivals, Load, ProducerSpec};
 
 /// How many producers use one client; the group's last client may have fewer.
 pub(super) fn senders_per_client(group: &ProducerSpec) -> u32 {
-    group.share.map_or(1, |share| share.get().clamp(1, mark::MAX_SENDERS))
+    group
+        .share
+        .map_or(1, |share| share.get().clamp(1, mark::MAX_SENDERS))
 }
 
 pub(super) fn clients(group: &ProducerSpec) -> u32 {
@@ -22,7 +25,15 @@ pub(super) fn clients(group: &ProducerSpec) -> u32 {
 /// The senders of some of the group's producers, before they have sent anything.
 pub(super) fn senders(group: &ProducerSpec, producers: Range<u32>) -> Arc<[Arc<SenderProgress>]> {
     let per_client = senders_per_client(group);
-    producers.map(|index| Arc::new(SenderProgress::new(ProducerIndex(index), (index / per_client) as usize, index % per_client))).collect()
+    producers
+        .map(|index| {
+            Arc::new(SenderProgress::new(
+                ProducerIndex(index),
+                (index / per_client) as usize,
+                index % per_client,
+            ))
+        })
+        .collect()
 }
 
 /// This producer's start offset in the group's ramp, in microseconds.
@@ -31,18 +42,48 @@ pub(super) fn start_us(group: &ProducerSpec, producer: ProducerIndex) -> u64 {
     u64::try_from(start_us).unwrap_or(u64::MAX)
 }
 
-/// A producer's due times, relative to when the group becomes active; `None`: the load has no schedule.
-pub(super) fn due_times(group: &ProducerSpec, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
-    let Load::Open { rate_per_second, arrivals } = group.load else { return None };
+/// A producer's due times, relative to when the group becomes active; `None`: the load has no
+/// schedule.
+pub(super) fn due_times(
+    group: &ProducerSpec,
+    seed: u64,
+    producer: ProducerIndex,
+) -> Option<DueTimes> {
+    let Load::Open {
+        rate_per_second,
+        arrivals,
+    } = group.load
+    else {
+        return None;
+    };
     let times = match arrivals {
         Arrivals::Constant => DueTimes::constant(rate_per_second, producer, group.count),
-        Arrivals::Poisson => DueTimes::poisson(rate_per_second, producer_seed(seed, &group.name, producer, Purpose::Arrivals)),
+        Arrivals::Poisson => DueTimes::poisson(
+            rate_per_second,
+            producer_seed(seed, &group.name, producer, Purpose::Arrivals),
+        ),
     };
-    Some(times.limited(&group.profile.schedule, group.profile.records_of(producer.0, group.count)).starting_at(start_us(group, producer)))
+    Some(
+        times
+            .limited(
+                &group.profile.schedule,
+                group.profile.records_of(producer.0, group.count),
+            )
+            .starting_at(start_us(group, producer)),
+    )
 }
 
-pub(super) fn due_counts(group: &ProducerSpec, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
-    senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
+pub(super) fn due_counts(
+    group: &ProducerSpec,
+    seed: u64,
+    senders: &[Arc<SenderProgress>],
+) -> Vec<DueCount> {
+    senders
+        .iter()
+        .map(|sender| {
+            due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -57,7 +98,10 @@ mod tests {
         let mut group = group(Load::Max);
         group.count = 5;
         group.share = NonZeroU32::new(2);
-        let slots: Vec<(usize, u32)> = senders(&group, 0..5).iter().map(|sender| (sender.client, sender.slot)).collect();
+        let slots: Vec<(usize, u32)> = senders(&group, 0..5)
+            .iter()
+            .map(|sender| (sender.client, sender.slot))
+            .collect();
         assert_eq!(slots, [(0, 0), (0, 1), (1, 0), (1, 1), (2, 0)]);
         assert_eq!(clients(&group), 3);
         group.share = None;
@@ -67,8 +111,17 @@ mod tests {
     #[test]
     fn only_an_open_load_has_a_schedule() {
         let senders = senders(&group(Load::Max), 0..2);
-        assert!(matches!(due_counts(&group(Load::Max), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
-        let open = group(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-        assert!(matches!(due_counts(&open, 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
+        assert!(matches!(
+            due_counts(&group(Load::Max), 7, &senders)[..],
+            [DueCount::AsSent, DueCount::AsSent]
+        ));
+        let open = group(Load::Open {
+            rate_per_second: 10.0,
+            arrivals: Arrivals::Constant,
+        });
+        assert!(matches!(
+            due_counts(&open, 7, &senders)[..],
+            [DueCount::Schedule(_), DueCount::Schedule(_)]
+        ));
     }
 }

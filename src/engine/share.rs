@@ -1,6 +1,7 @@
 //! Which process runs which clients. Pure.
 //!
-//! A client keeps its index in its group wherever it runs. Its seed, client ID and records therefore do not depend on the worker count.
+//! A client keeps its index in its group wherever it runs. Its seed, client ID and records
+//! therefore do not depend on the worker count.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -35,14 +36,25 @@ impl Share {
 
     /// The groups of a kind that this process has a part of.
     pub(crate) fn groups(&self, kind: ClientKind) -> impl Iterator<Item = (&str, Range<u32>)> {
-        let parts = self.0.iter().filter(move |(_, (of, range))| *of == kind && !range.is_empty());
+        let parts = self
+            .0
+            .iter()
+            .filter(move |(_, (of, range))| *of == kind && !range.is_empty());
         parts.map(|(name, (_, range))| (name.as_str(), range.clone()))
     }
 
     /// Its producers, requesters and members.
     pub(crate) fn counts(&self) -> [u32; 3] {
-        [ClientKind::Producers, ClientKind::Requesters, ClientKind::Members]
-            .map(|kind| self.groups(kind).map(|(_, range)| range.end - range.start).sum())
+        [
+            ClientKind::Producers,
+            ClientKind::Requesters,
+            ClientKind::Members,
+        ]
+        .map(|kind| {
+            self.groups(kind)
+                .map(|(_, range)| range.end - range.start)
+                .sum()
+        })
     }
 }
 
@@ -61,16 +73,46 @@ impl Division {
         self.workers.iter().map(Share::counts).collect()
     }
 
-    /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so that small groups spread too.
+    /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so
+    /// that small groups spread too.
     pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
-        let Scenario { groups, apps, observed, .. } = plan;
-        let producers = plan
-            .producers
-            .iter()
-            .map(|group| (&group.name, ClientKind::Producers, group.engine, group.count, schedule::senders_per_client(group)));
-        let requesters = plan.requesters.iter().map(|group| (&group.name, ClientKind::Requesters, EngineKind::Native, group.count, 1));
-        let members = groups.iter().map(|group| (&group.name, ClientKind::Members, group.engine, group.count, 1));
-        let mut division = Self { workers: vec![Share::default(); workers as usize], ..Self::default() };
+        let Scenario {
+            groups,
+            apps,
+            observed,
+            ..
+        } = plan;
+        let producers = plan.producers.iter().map(|group| {
+            (
+                &group.name,
+                ClientKind::Producers,
+                group.engine,
+                group.count,
+                schedule::senders_per_client(group),
+            )
+        });
+        let requesters = plan.requesters.iter().map(|group| {
+            (
+                &group.name,
+                ClientKind::Requesters,
+                EngineKind::Native,
+                group.count,
+                1,
+            )
+        });
+        let members = groups.iter().map(|group| {
+            (
+                &group.name,
+                ClientKind::Members,
+                group.engine,
+                group.count,
+                1,
+            )
+        });
+        let mut division = Self {
+            workers: vec![Share::default(); workers as usize],
+            ..Self::default()
+        };
         let mut assigned = 0;
         for (name, kind, engine, count, per_client) in producers.chain(requesters).chain(members) {
             if engine == EngineKind::Java || observed.contains(name) {
@@ -81,19 +123,30 @@ impl Division {
             let mut next = 0;
             for (share, worker) in division.workers.iter_mut().zip(0..) {
                 let turn = (worker + workers - assigned % workers) % workers;
-                let end = count.min(next + per_client * (clients / workers + u32::from(turn < clients % workers)));
+                let end = count.min(
+                    next + per_client * (clients / workers + u32::from(turn < clients % workers)),
+                );
                 share.0.insert(name.clone(), (kind, next..end));
                 next = end;
             }
             division.coordinator.0.insert(name.clone(), (kind, 0..0));
             assigned += clients;
         }
-        division.undivided.extend(apps.iter().map(|app| app.name.clone()).chain(plan.consumers.iter().map(|reader| reader.name.clone())));
+        division.undivided.extend(
+            apps.iter()
+                .map(|app| app.name.clone())
+                .chain(plan.consumers.iter().map(|reader| reader.name.clone())),
+        );
         match assigned {
-            0 => Err("--workers needs native or librdkafka clients that are not behind the proxy, and the plan has none".to_owned()),
-            _ if assigned < workers => {
-                Err(format!("--workers {workers} exceeds the number of clients that workers can run; use at most {assigned}"))
-            }
+            0 => Err(
+                "--workers needs native or librdkafka clients that are not behind the proxy, and \
+                 the plan has none"
+                    .to_owned(),
+            ),
+            _ if assigned < workers => Err(format!(
+                "--workers {workers} exceeds the number of clients that workers can run; use at \
+                 most {assigned}"
+            )),
             _ => Ok(division),
         }
     }

@@ -1,4 +1,5 @@
-//! Polls coordinators and leaders for the state of consumers, independently of the consumers and bypassing any proxy.
+//! Polls coordinators and leaders for the state of consumers, independently of the consumers and
+//! bypassing any proxy.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,15 +33,39 @@ pub(super) struct Witness {
 
 impl Witness {
     pub(super) fn new(cluster: &dyn Cluster, clock: &Clock) -> Self {
-        let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-groups"), clock.clone()).with_call_timeout(STALE_AFTER);
-        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree();
-        Self { admin, brokers, clock: clock.clone() }
+        let admin = Admin::new(
+            Vec::new(),
+            cluster.access().clients.named("chaos-groups"),
+            clock.clone(),
+        )
+        .with_call_timeout(STALE_AFTER);
+        let brokers = cluster
+            .nodes()
+            .iter()
+            .filter_map(|node| Some((node.id, node.client_listener.clone()?)))
+            .collect_tree();
+        Self {
+            admin,
+            brokers,
+            clock: clock.clone(),
+        }
     }
 
-    pub(super) async fn find_coordinator(&self, key_type: KeyType, key: &str) -> Result<(BrokerId, &HostPort), AdminError> {
-        let requests: Vec<_> = self.brokers.values().map(|broker| Box::pin(self.admin.coordinator_of(broker, key_type, key))).collect();
+    pub(super) async fn find_coordinator(
+        &self,
+        key_type: KeyType,
+        key: &str,
+    ) -> Result<(BrokerId, &HostPort), AdminError> {
+        let requests: Vec<_> = self
+            .brokers
+            .values()
+            .map(|broker| Box::pin(self.admin.coordinator_of(broker, key_type, key)))
+            .collect();
         let node = select_ok(requests).await?.0;
-        Ok((node, self.brokers.get(&node).ok_or(AdminError::NoBootstrap)?))
+        Ok((
+            node,
+            self.brokers.get(&node).ok_or(AdminError::NoBootstrap)?,
+        ))
     }
 
     /// A broker's view of the topics, and the ends of the partitions that it leads.
@@ -54,13 +79,46 @@ impl Witness {
         let view = self.admin.metadata_of(listener, Some(topics)).await?;
         let mut led = Vec::<InEpoch>::new();
         for topic in &view.topics {
-            let own = topic.partitions.iter().filter(|view| view.leader == Some(broker));
-            led.extend(own.map(|view| (TopicPartition { topic: topic.name.clone(), partition: view.partition }, view.leader_epoch)));
+            let own = topic
+                .partitions
+                .iter()
+                .filter(|view| view.leader == Some(broker));
+            led.extend(own.map(|view| {
+                (
+                    TopicPartition {
+                        topic: topic.name.clone(),
+                        partition: view.partition,
+                    },
+                    view.leader_epoch,
+                )
+            }));
         }
-        // In this order, records that arrive between the requests do not look like an open transaction.
-        let high = self.admin.ends_of(listener, End::HighWatermark, &led).await?;
-        let stable = if reads_committed && !led.is_empty() { self.admin.stable_ends_of(listener, &led).await? } else { high.clone() };
-        let ends = |(name, high_watermark)| Some((Ends { high_watermark, last_stable: *stable.get(&name)? }, name));
-        Ok((view, high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect_tree()))
+        // In this order, records that arrive between the requests do not look like an open
+        // transaction.
+        let high = self
+            .admin
+            .ends_of(listener, End::HighWatermark, &led)
+            .await?;
+        let stable = if reads_committed && !led.is_empty() {
+            self.admin.stable_ends_of(listener, &led).await?
+        } else {
+            high.clone()
+        };
+        let ends = |(name, high_watermark)| {
+            Some((
+                Ends {
+                    high_watermark,
+                    last_stable: *stable.get(&name)?,
+                },
+                name,
+            ))
+        };
+        Ok((
+            view,
+            high.into_iter()
+                .filter_map(ends)
+                .map(|(ends, name)| (name, ends))
+                .collect_tree(),
+        ))
     }
 }

@@ -1,6 +1,8 @@
-//! The lifecycle that all kinds of clients share: check, prepare, describe, start, then [`GroupHandle`].
+//! The lifecycle that all kinds of clients share: check, prepare, describe, start, then
+//! [`GroupHandle`].
 //!
-//! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and one entry in [`KINDS`].
+//! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and
+//! one entry in [`KINDS`].
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -13,7 +15,9 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
+use super::{
+    EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters,
+};
 use crate::clock::{Clock, Moment};
 use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
@@ -26,8 +30,13 @@ use crate::record::channel::EventSink;
 use crate::record::event::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
-const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
-    &[consumers::workloads, members::workloads, apps::workloads, producers::workloads, requesters::workloads];
+const KINDS: &[fn(&Scenario) -> Workloads<'_>] = &[
+    consumers::workloads,
+    members::workloads,
+    apps::workloads,
+    producers::workloads,
+    requesters::workloads,
+];
 
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
 pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
@@ -53,7 +62,8 @@ pub(crate) struct SetupContext<'a> {
     pub(crate) allows_writes: bool,
 }
 
-/// Distinct warnings about the user's programs. They can arise before the event stream exists, so the run records them at its end.
+/// Distinct warnings about the user's programs. They can arise before the event stream exists, so
+/// the run records them at its end.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Warnings(Arc<Mutex<BTreeSet<String>>>);
 
@@ -63,7 +73,14 @@ impl Warnings {
     pub(crate) fn add(&self, warning: String) {
         let mut all = self.0.lock();
         let is_kept = all.len() < Self::MAX || all.contains(&warning);
-        all.insert(if is_kept { warning } else { format!("only the first {} warnings about programs are listed", Self::MAX) });
+        all.insert(if is_kept {
+            warning
+        } else {
+            format!(
+                "only the first {} warnings about programs are listed",
+                Self::MAX
+            )
+        });
     }
 
     pub(crate) fn take(&self) -> BTreeSet<String> {
@@ -115,7 +132,8 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Checks what it needs from other programs on this machine, without starting or changing anything.
+    /// Checks what it needs from other programs on this machine, without starting or changing
+    /// anything.
     fn inspect(&self) -> BoxFuture<'_, Result<Remarks, EngineError>> {
         Box::pin(async { Ok(Remarks::default()) })
     }
@@ -129,7 +147,8 @@ pub(crate) trait Workload: Debug + Send + Sync {
         &[]
     }
 
-    /// Starts services that other workloads depend on. Called for one workload at a time, before any `prepare`. May be cancelled.
+    /// Starts services that other workloads depend on. Called for one workload at a time, before
+    /// any `prepare`. May be cancelled.
     fn set_up<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async { Ok(()) })
     }
@@ -139,14 +158,19 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Adds itself to the run's first event. An interrupted run calls this without [`Self::prepare`].
+    /// Adds itself to the run's first event. An interrupted run calls this without
+    /// [`Self::prepare`].
     fn describe(&self, run: &mut RunStarted);
 
     /// Makes its processes available to steps. Called after `prepare`.
     fn register(&self, _control: &mut Control) {}
 
     /// Starts the clients. `brokers` are the listeners that they use.
-    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a>;
+    fn start<'a>(
+        &'a self,
+        brokers: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a>;
 
     /// Whether it can request a grace period. The next two methods are called only if it can.
     fn can_extend(&self) -> bool {
@@ -167,11 +191,17 @@ pub(crate) trait Workload: Debug + Send + Sync {
     }
 
     /// Verifies results after the audit, while the cluster is up. May be cancelled.
-    fn verify<'a>(&'a self, _context: SetupContext<'a>, _events: &'a EventSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+    fn verify<'a>(
+        &'a self,
+        _context: SetupContext<'a>,
+        _events: &'a EventSink,
+        _progress: Progress<'a>,
+    ) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
-    /// Disconnects what `set_up` has started, so that it creates no topic or group while those of the run are deleted.
+    /// Disconnects what `set_up` has started, so that it creates no topic or group while those of
+    /// the run are deleted.
     fn tear_down<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }

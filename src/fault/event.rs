@@ -12,7 +12,8 @@ use crate::ids::{BrokerId, StepNumber};
 pub(crate) struct Scope {
     /// The enclosing step; `None` for a top-level step.
     pub(crate) parent: Option<StepNumber>,
-    /// The iteration of a `repeat` parent, or the position of the node in a `rolling` parent. Starts at 1.
+    /// The iteration of a `repeat` parent, or the position of the node in a `rolling` parent.
+    /// Starts at 1.
     pub(crate) round: Option<u32>,
 }
 
@@ -63,7 +64,8 @@ impl Outcome {
     }
 }
 
-/// Receives the progress of each step, in the order of these methods. Called from several tasks; must not block.
+/// Receives the progress of each step, in the order of these methods. Called from several tasks;
+/// must not block.
 pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
     /// Called just before the step acts. `nodes` are the nodes that its target resolved to.
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);

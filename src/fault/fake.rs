@@ -9,7 +9,9 @@ use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
 use crate::cluster::proxy::ProxiedBroker;
-use crate::cluster::{Cluster, ClusterError, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, fixtures};
+use crate::cluster::{
+    Cluster, ClusterError, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, fixtures,
+};
 use crate::ids::BrokerId;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 
@@ -57,14 +59,33 @@ impl FakeCluster {
             known.push(fixtures::node(id, client_listener));
             up.insert(BrokerId(id), FakeNode::Running(broker));
         }
-        Self { state, nodes: known, up: Mutex::new(up), boot, ..Self::default() }
+        Self {
+            state,
+            nodes: known,
+            up: Mutex::new(up),
+            boot,
+            ..Self::default()
+        }
     }
 
     /// Puts a proxy in front of every broker. The proxy runs while the future is polled.
     pub(crate) fn with_proxy(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
-        let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
-        let legs: Vec<ProxiedBroker> =
-            self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
+        let target = |node: &Node| {
+            (
+                Ipv4Addr::LOCALHOST,
+                node.client_listener.as_ref().unwrap().port,
+            )
+                .into()
+        };
+        let legs: Vec<ProxiedBroker> = self
+            .nodes
+            .iter()
+            .map(|node| ProxiedBroker {
+                broker: node.id,
+                port: 0,
+                target: target(node),
+            })
+            .collect();
         let (proxy, work) = LinkProxy::split(None, &legs, &Clock::real(), 7).unwrap();
         for node in &mut self.nodes {
             node.proxy_listener = proxy.listener(node.id);
@@ -77,17 +98,31 @@ impl FakeCluster {
         let id = self.nodes.len() as i32 + 1;
         let broker = FakeBroker::start(id, 0, &self.state).await;
         let client_listener = Some(broker.host_port());
-        self.nodes.push(Node { is_controller: false, joins_later: true, ..fixtures::node(id, client_listener) });
+        self.nodes.push(Node {
+            is_controller: false,
+            joins_later: true,
+            ..fixtures::node(id, client_listener)
+        });
         broker.stop().await;
         self.state.lock().unwrap().brokers.remove(&id);
-        self.up.lock().unwrap().insert(BrokerId(id), FakeNode::NotStarted);
+        self.up
+            .lock()
+            .unwrap()
+            .insert(BrokerId(id), FakeNode::NotStarted);
         self
     }
 
     /// Creates a topic with these replicas per partition. The first replica is the leader.
     pub(crate) fn topic(&self, name: &str, partitions: &[&[i32]]) {
-        let partitions = partitions.iter().map(|replicas| replicas.to_vec()).collect();
-        self.state.lock().unwrap().topics.insert(name.to_owned(), partitions);
+        let partitions = partitions
+            .iter()
+            .map(|replicas| replicas.to_vec())
+            .collect();
+        self.state
+            .lock()
+            .unwrap()
+            .topics
+            .insert(name.to_owned(), partitions);
     }
 
     pub(crate) fn calls(&self) -> Vec<String> {
@@ -99,7 +134,12 @@ impl FakeCluster {
         self.up.lock().unwrap()
     }
 
-    fn end(&self, call: &str, node: BrokerId, code: i64) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn end(
+        &self,
+        call: &str,
+        node: BrokerId,
+        code: i64,
+    ) -> BoxFuture<'_, Result<(), ClusterError>> {
         let ended = self.called(call, node).insert(node, FakeNode::Exited(code));
         Box::pin(async move {
             if let Some(FakeNode::Running(broker) | FakeNode::Paused(broker)) = ended {
@@ -109,16 +149,33 @@ impl FakeCluster {
         })
     }
 
-    fn freeze(&self, call: &str, node: BrokerId, is_frozen: bool) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn freeze(
+        &self,
+        call: &str,
+        node: BrokerId,
+        is_frozen: bool,
+    ) -> BoxFuture<'_, Result<(), ClusterError>> {
         let mut up = self.called(call, node);
         if let Some(FakeNode::Running(broker) | FakeNode::Paused(broker)) = up.remove(&node) {
             broker.freeze(is_frozen);
-            up.insert(node, if is_frozen { FakeNode::Paused(broker) } else { FakeNode::Running(broker) });
+            up.insert(
+                node,
+                if is_frozen {
+                    FakeNode::Paused(broker)
+                } else {
+                    FakeNode::Running(broker)
+                },
+            );
         }
         Box::pin(async { Ok(()) })
     }
 
-    fn link(&self, call: &str, node: BrokerId, is_connected: bool) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn link(
+        &self,
+        call: &str,
+        node: BrokerId,
+        is_connected: bool,
+    ) -> BoxFuture<'_, Result<(), ClusterError>> {
         if let Some(FakeNode::Running(broker)) = self.called(call, node).get(&node) {
             broker.freeze(!is_connected);
         }
@@ -148,19 +205,42 @@ impl Cluster for FakeCluster {
     fn start(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
         drop(self.called("start", node));
         Box::pin(async move {
-            let listener = self.nodes.iter().find(|known| known.id == node).and_then(|known| known.client_listener.clone()).unwrap();
+            let listener = self
+                .nodes
+                .iter()
+                .find(|known| known.id == node)
+                .and_then(|known| known.client_listener.clone())
+                .unwrap();
             let broker = FakeBroker::start(node.0, listener.port, &self.state).await;
             // The broker listens but does not respond until it has booted.
             broker.freeze_for(self.boot);
-            self.up.lock().unwrap().insert(node, FakeNode::Running(broker));
+            self.up
+                .lock()
+                .unwrap()
+                .insert(node, FakeNode::Running(broker));
             Ok(())
         })
     }
 
     /// Only the default image of Kafka 4.3 changes what the node supports.
-    fn replace<'a>(&'a self, node: BrokerId, replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
-        drop(self.called(if replacement.has_empty_disk { "erase" } else { "replace" }, node));
-        if replacement.release.as_ref().is_some_and(|release| release.kafka == "4.3.0" && release.image.is_none()) {
+    fn replace<'a>(
+        &'a self,
+        node: BrokerId,
+        replacement: &'a Replacement,
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        drop(self.called(
+            if replacement.has_empty_disk {
+                "erase"
+            } else {
+                "replace"
+            },
+            node,
+        ));
+        if replacement
+            .release
+            .as_ref()
+            .is_some_and(|release| release.kafka == "4.3.0" && release.image.is_none())
+        {
             self.state.lock().unwrap().supported.insert(node.0, 30);
         }
         Box::pin(async { Ok(()) })
@@ -188,11 +268,20 @@ impl Cluster for FakeCluster {
     }
 
     fn usual_limits(&self) -> Limits {
-        Limits { cpu_thousandths: None, memory_bytes: Some(768 << 20) }
+        Limits {
+            cpu_thousandths: None,
+            memory_bytes: Some(768 << 20),
+        }
     }
 
     fn limits(&self, node: BrokerId) -> BoxFuture<'_, Result<Limits, ClusterError>> {
-        let limits = self.limits.lock().unwrap().get(&node).copied().unwrap_or(self.usual_limits());
+        let limits = self
+            .limits
+            .lock()
+            .unwrap()
+            .get(&node)
+            .copied()
+            .unwrap_or(self.usual_limits());
         Box::pin(async move { Ok(limits) })
     }
 
@@ -206,7 +295,9 @@ impl Cluster for FakeCluster {
         let state = match self.up.lock().unwrap().get(&node) {
             _ if self.unresponsive == Some(node) => return Box::pin(std::future::pending()),
             None => NodeState::Absent,
-            Some(FakeNode::Running(_)) if self.disconnected.lock().unwrap().contains(&node) => NodeState::Disconnected,
+            Some(FakeNode::Running(_)) if self.disconnected.lock().unwrap().contains(&node) => {
+                NodeState::Disconnected
+            }
             Some(FakeNode::Running(_)) => NodeState::Running,
             Some(FakeNode::Paused(_)) => NodeState::Paused,
             Some(FakeNode::NotStarted) => NodeState::NotStarted,
@@ -219,25 +310,57 @@ impl Cluster for FakeCluster {
         self.proxy.as_ref()
     }
 
-    fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
-        self.calls.lock().unwrap().push(format!("cut {from} -> {}", crate::model::describe::join(to)));
-        self.cut.lock().unwrap().extend(to.iter().map(|to| (from, *to)));
+    fn cut_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        self.calls.lock().unwrap().push(format!(
+            "cut {from} -> {}",
+            crate::model::describe::join(to)
+        ));
+        self.cut
+            .lock()
+            .unwrap()
+            .extend(to.iter().map(|to| (from, *to)));
         Box::pin(async { Ok(()) })
     }
 
-    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
-        self.calls.lock().unwrap().push(format!("restore {from} -> {}", crate::model::describe::join(to)));
-        self.cut.lock().unwrap().retain(|(cut_from, cut_to)| *cut_from != from || !to.contains(cut_to));
+    fn restore_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        self.calls.lock().unwrap().push(format!(
+            "restore {from} -> {}",
+            crate::model::describe::join(to)
+        ));
+        self.cut
+            .lock()
+            .unwrap()
+            .retain(|(cut_from, cut_to)| *cut_from != from || !to.contains(cut_to));
         Box::pin(async { Ok(()) })
     }
 
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>> {
-        let cut = self.cut.lock().unwrap().iter().filter(|(cut_from, _)| *cut_from == from).map(|(_, to)| *to).collect();
+        let cut = self
+            .cut
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|(cut_from, _)| *cut_from == from)
+            .map(|(_, to)| *to)
+            .collect();
         Box::pin(async move { Ok(cut) })
     }
 
     fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>> {
-        Box::pin(async move { Ok(NodeUsage { memory_bytes: u64::try_from(node.0).ok(), ..NodeUsage::default() }) })
+        Box::pin(async move {
+            Ok(NodeUsage {
+                memory_bytes: u64::try_from(node.0).ok(),
+                ..NodeUsage::default()
+            })
+        })
     }
 
     fn logs(&self, _node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {

@@ -1,4 +1,5 @@
-//! What a kind of step needs from the brokers, and what it changes there. The guards of an existing cluster judge a step by this alone.
+//! What a kind of step needs from the brokers, and what it changes there. The guards of an existing
+//! cluster judge a step by this alone.
 
 use kafka_protocol::messages::ApiKey;
 
@@ -9,14 +10,16 @@ pub(crate) const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Footprint {
-    /// The requests that it sends, each with its lowest usable version, apart from those that every run with topics needs.
+    /// The requests that it sends, each with its lowest usable version, apart from those that every
+    /// run with topics needs.
     pub(crate) apis: &'static [(ApiKey, i16)],
     pub(crate) change: Change,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// None of the others: it changes only what the run owns, or needs a capability that an existing cluster lacks.
+    /// None of the others: it changes only what the run owns, or needs a capability that an
+    /// existing cluster lacks.
     Own,
     /// It performs this action if its target is a node.
     Node(NodeAction),
@@ -40,6 +43,10 @@ impl Footprint {
     }
 
     pub(crate) fn node_action(self) -> Option<NodeAction> {
-        if let Change::Node(action) = self.change { Some(action) } else { None }
+        if let Change::Node(action) = self.change {
+            Some(action)
+        } else {
+            None
+        }
     }
 }

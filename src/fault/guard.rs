@@ -1,8 +1,8 @@
 //! Tracks active faults so that they can be undone, in reverse order, when a run ends early.
 //!
-//! Undoing calls the container engine, so it cannot happen in `drop`: the owner of the [`Guards`] must call [`Guards::undo_all`] on every
-//! exit path. Containers that are kept are fully restored. Those about to be removed are only unpaused, because a paused process does not
-//! react to `stop`.
+//! Undoing calls the container engine, so it cannot happen in `drop`: the owner of the [`Guards`]
+//! must call [`Guards::undo_all`] on every exit path. Containers that are kept are fully restored.
+//! Those about to be removed are only unpaused, because a paused process does not react to `stop`.
 
 use std::sync::Arc;
 
@@ -35,12 +35,22 @@ pub(crate) enum UndoKey {
     DiskLimit(BrokerId),
     /// `back` restores the previous values.
     #[display("restore the properties of broker {broker}")]
-    Properties { broker: BrokerId, back: ConfigChange },
+    Properties {
+        broker: BrokerId,
+        back: ConfigChange,
+    },
     #[display("remove the quotas")]
     Quotas,
     #[display("remove the throttle of {_0}")]
     Throttle(TopicName),
-    #[display("delete the ACL {:?} {:?} of {} on the {:?} {}", _0.permission, _0.operation, _0.principal, _0.resource, _0.name)]
+    #[display(
+        "delete the ACL {:?} {:?} of {} on the {:?} {}",
+        _0.permission,
+        _0.operation,
+        _0.principal,
+        _0.resource,
+        _0.name
+    )]
     Acl(Acl),
 }
 
@@ -68,21 +78,33 @@ pub(crate) struct Undo {
 }
 
 impl Undo {
-    pub(crate) fn new(key: UndoKey, call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static) -> Self {
-        Self { key, before_teardown: false, call: Arc::new(call) }
+    pub(crate) fn new(
+        key: UndoKey,
+        call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            key,
+            before_teardown: false,
+            call: Arc::new(call),
+        }
     }
 
     /// Also runs if the cluster is about to be removed.
     pub(crate) fn before_teardown(self) -> Self {
-        Self { before_teardown: true, ..self }
+        Self {
+            before_teardown: true,
+            ..self
+        }
     }
 }
 
-/// The active faults. Outlives the [`super::StepRunner`] that fills it, which may be dropped mid-step.
+/// The active faults. Outlives the [`super::StepRunner`] that fills it, which may be dropped
+/// mid-step.
 #[derive(Debug, Default)]
 pub(crate) struct Guards {
     held: Mutex<Vec<Undo>>,
-    /// Held while the faults are undone, so that two callers do not both undo one, and both report its failure.
+    /// Held while the faults are undone, so that two callers do not both undo one, and both report
+    /// its failure.
     undoing: tokio::sync::Mutex<()>,
 }
 
@@ -90,24 +112,40 @@ impl Guards {
     /// The actions that would undo the active faults, latest fault first.
     #[cfg(test)]
     pub(crate) fn in_force(&self) -> Vec<UndoKey> {
-        self.lock().iter().rev().map(|undo| undo.key.clone()).collect()
+        self.lock()
+            .iter()
+            .rev()
+            .map(|undo| undo.key.clone())
+            .collect()
     }
 
-    /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only those that would hinder its teardown are undone.
-    /// Continues after a failure, forgets all faults and returns the failures.
-    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, UndoError)> {
+    /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only those that would
+    /// hinder its teardown are undone. Continues after a failure, forgets all faults and returns
+    /// the failures.
+    pub(crate) async fn undo_all(
+        &self,
+        cluster: &dyn Cluster,
+        clock: &Clock,
+        is_kept: bool,
+    ) -> Vec<(Undo, UndoError)> {
         let _one_at_a_time = self.undoing.lock().await;
         let mut failed = Vec::new();
-        // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
+        // Release each fault only after undoing it, so that a cancelled caller can call again and
+        // resume.
         while let Some(undo) = self.latest() {
-            let undone = if is_kept || undo.before_teardown { (undo.call)(cluster, clock).await } else { Ok(()) };
+            let undone = if is_kept || undo.before_teardown {
+                (undo.call)(cluster, clock).await
+            } else {
+                Ok(())
+            };
             self.release(&undo);
             failed.extend(undone.err().map(|source| (undo, source)));
         }
         failed
     }
 
-    /// Call this before injecting the fault, so that a step that is dropped in mid-call is still undone.
+    /// Call this before injecting the fault, so that a step that is dropped in mid-call is still
+    /// undone.
     pub(crate) fn hold(&self, undo: Undo) {
         self.release(&undo);
         self.lock().push(undo);

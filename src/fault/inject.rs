@@ -1,4 +1,5 @@
-//! The means by which steps change a cluster: runtime calls with a timeout, the admin client, and the freshest view of a topic.
+//! The means by which steps change a cluster: runtime calls with a timeout, the admin client, and
+//! the freshest view of a topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,8 +68,8 @@ impl HungApps {
 }
 
 impl Injector {
-    /// Polls until `poll` finds something. A broker's metadata may lag behind a change that was just acknowledged, so `None` is returned
-    /// only after `LAG_MAX`.
+    /// Polls until `poll` finds something. A broker's metadata may lag behind a change that was
+    /// just acknowledged, so `None` is returned only after `LAG_MAX`.
     pub(crate) async fn poll_until_some<T, F, L>(&self, mut poll: F) -> Result<Option<T>, Outcome>
     where
         F: FnMut() -> L,
@@ -86,7 +87,10 @@ impl Injector {
         }
     }
 
-    pub(crate) async fn call_runtime<T>(&self, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
+    pub(crate) async fn call_runtime<T>(
+        &self,
+        call: impl Future<Output = Result<T, ClusterError>>,
+    ) -> Result<T, Outcome> {
         self.call_with_grace(Duration::ZERO, call).await
     }
 
@@ -98,7 +102,11 @@ impl Injector {
     ) -> Result<T, Outcome> {
         let limit = grace + ENGINE_TIMEOUT;
         let response = timeout_at(self.clock.instant_of(self.clock.now() + limit), call).await;
-        let response = response.map_err(|_| Outcome::Failed(format!("the container engine did not respond within {limit:?}")))?;
+        let response = response.map_err(|_| {
+            Outcome::Failed(format!(
+                "the container engine did not respond within {limit:?}"
+            ))
+        })?;
         response.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
@@ -106,20 +114,38 @@ impl Injector {
         self.call_runtime(running_brokers(&*self.cluster)).await
     }
 
-    /// The freshest view of a topic among the running brokers, and the brokers listed in that view. A broker that lags or is cut off from
-    /// the controller has stale metadata.
-    pub(crate) async fn topic(&self, name: &TopicName) -> Result<(TopicView, Vec<BrokerId>), Outcome> {
+    /// The freshest view of a topic among the running brokers, and the brokers listed in that view.
+    /// A broker that lags or is cut off from the controller has stale metadata.
+    pub(crate) async fn topic(
+        &self,
+        name: &TopicName,
+    ) -> Result<(TopicView, Vec<BrokerId>), Outcome> {
         let found = self.poll_until_some(|| async {
             let brokers = self.running_brokers().await?;
             let requested = Some(std::slice::from_ref(name));
-            let views = join_all(brokers.iter().map(|(_, listener)| self.admin.metadata_of(listener, requested))).await;
-            Ok(freshest(name, views.into_iter().flatten(), &self.deleted_ids(name)))
+            let views = join_all(
+                brokers
+                    .iter()
+                    .map(|(_, listener)| self.admin.metadata_of(listener, requested)),
+            )
+            .await;
+            Ok(freshest(
+                name,
+                views.into_iter().flatten(),
+                &self.deleted_ids(name),
+            ))
         });
-        found.await?.ok_or_else(|| Outcome::Failed(format!("no responding broker reports topic {name}")))
+        found
+            .await?
+            .ok_or_else(|| Outcome::Failed(format!("no responding broker reports topic {name}")))
     }
 
     fn deleted_ids(&self, name: &TopicName) -> Vec<TopicId> {
-        self.deleted_ids.lock().get(name).cloned().unwrap_or_default()
+        self.deleted_ids
+            .lock()
+            .get(name)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Remembers the id of a deleted topic. Returns all deleted ids for this name, the latest last.
@@ -138,15 +164,33 @@ impl From<AdminError> for Outcome {
 }
 
 /// The view with the most partitions and then the highest leader epochs, ignoring deleted topics.
-fn freshest(name: &TopicName, views: impl Iterator<Item = ClusterView>, deleted_ids: &[TopicId]) -> Option<(TopicView, Vec<BrokerId>)> {
+fn freshest(
+    name: &TopicName,
+    views: impl Iterator<Item = ClusterView>,
+    deleted_ids: &[TopicId],
+) -> Option<(TopicView, Vec<BrokerId>)> {
     let shown = views.filter_map(|view| {
         let brokers = view.brokers.iter().map(|broker| broker.id).collect();
-        let topic = view.topics.into_iter().find(|topic| topic.name == *name && topic.error.is_none())?;
-        topic.id.is_none_or(|id| !deleted_ids.contains(&id)).then_some((topic, brokers))
+        let topic = view
+            .topics
+            .into_iter()
+            .find(|topic| topic.name == *name && topic.error.is_none())?;
+        topic
+            .id
+            .is_none_or(|id| !deleted_ids.contains(&id))
+            .then_some((topic, brokers))
     });
-    let epochs =
-        |topic: &TopicView| topic.partitions.iter().filter_map(|view| view.leader_epoch).map(|epoch| i64::from(epoch.0)).sum::<i64>();
-    shown.max_by_key(|(topic, brokers): &(_, Vec<BrokerId>)| (topic.partitions.len(), epochs(topic), brokers.len()))
+    let epochs = |topic: &TopicView| {
+        topic
+            .partitions
+            .iter()
+            .filter_map(|view| view.leader_epoch)
+            .map(|epoch| i64::from(epoch.0))
+            .sum::<i64>()
+    };
+    shown.max_by_key(|(topic, brokers): &(_, Vec<BrokerId>)| {
+        (topic.partitions.len(), epochs(topic), brokers.len())
+    })
 }
 
 #[cfg(test)]
@@ -158,8 +202,16 @@ pub(crate) mod tests {
         of.iter().copied().map(BrokerId).collect()
     }
 
-    pub(crate) fn partition(index: i32, replicas: &[i32], leader: Option<i32>, epoch: i32) -> PartitionView {
-        PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, (epoch >= 0).then_some(epoch), replicas, &[]) }
+    pub(crate) fn partition(
+        index: i32,
+        replicas: &[i32],
+        leader: Option<i32>,
+        epoch: i32,
+    ) -> PartitionView {
+        PartitionView {
+            leader: leader.map(BrokerId),
+            ..PartitionView::sample(index, (epoch >= 0).then_some(epoch), replicas, &[])
+        }
     }
 
     #[test]
@@ -179,21 +231,58 @@ pub(crate) mod tests {
     #[test]
     fn the_freshest_view_wins_and_deleted_topics_are_ignored() {
         let view = |broker: i32, id: u128, epochs: &[i32]| {
-            let partitions = epochs.iter().enumerate().map(|(index, epoch)| partition(index as i32, &[1, 2], Some(1), *epoch));
-            let topic = TopicView { id: Some(TopicId(uuid::Uuid::from_u128(id))), ..TopicView::orders(partitions.collect()) };
+            let partitions = epochs
+                .iter()
+                .enumerate()
+                .map(|(index, epoch)| partition(index as i32, &[1, 2], Some(1), *epoch));
+            let topic = TopicView {
+                id: Some(TopicId(uuid::Uuid::from_u128(id))),
+                ..TopicView::orders(partitions.collect())
+            };
             let listener = crate::ids::HostPort::new("localhost", 9092);
-            let brokers = vec![admin::BrokerView { id: BrokerId(broker), listener, rack: None, is_fenced: false }];
-            ClusterView { topics: vec![topic], brokers, ..ClusterView::default() }
+            let brokers = vec![admin::BrokerView {
+                id: BrokerId(broker),
+                listener,
+                rack: None,
+                is_fenced: false,
+            }];
+            ClusterView {
+                topics: vec![topic],
+                brokers,
+                ..ClusterView::default()
+            }
         };
         let deleted_ids = [TopicId(uuid::Uuid::from_u128(1))];
-        let chosen_broker =
-            |views: Vec<ClusterView>| freshest(&"orders".into(), views.into_iter(), &deleted_ids).map(|(_, brokers)| brokers[0].0);
-        assert_eq!(chosen_broker(vec![view(1, 2, &[4, 4]), view(2, 2, &[4, 5]), view(3, 2, &[4, 4])]), Some(2), "an election");
-        assert_eq!(chosen_broker(vec![view(1, 2, &[4, 5]), view(2, 2, &[4, 5, 0])]), Some(2), "a partition more");
-        assert_eq!(chosen_broker(vec![view(1, 1, &[9, 9]), view(2, 2, &[0, 0])]), Some(2), "made anew");
+        let chosen_broker = |views: Vec<ClusterView>| {
+            freshest(&"orders".into(), views.into_iter(), &deleted_ids)
+                .map(|(_, brokers)| brokers[0].0)
+        };
+        assert_eq!(
+            chosen_broker(vec![
+                view(1, 2, &[4, 4]),
+                view(2, 2, &[4, 5]),
+                view(3, 2, &[4, 4])
+            ]),
+            Some(2),
+            "an election"
+        );
+        assert_eq!(
+            chosen_broker(vec![view(1, 2, &[4, 5]), view(2, 2, &[4, 5, 0])]),
+            Some(2),
+            "a partition more"
+        );
+        assert_eq!(
+            chosen_broker(vec![view(1, 1, &[9, 9]), view(2, 2, &[0, 0])]),
+            Some(2),
+            "made anew"
+        );
         assert_eq!(chosen_broker(vec![view(1, 1, &[9, 9])]), None);
         let mut joined = view(4, 2, &[4, 4]);
         joined.brokers.extend(view(1, 2, &[]).brokers);
-        assert_eq!(chosen_broker(vec![joined, view(1, 2, &[4, 4])]), Some(4), "a broker that has joined");
+        assert_eq!(
+            chosen_broker(vec![joined, view(1, 2, &[4, 4])]),
+            Some(4),
+            "a broker that has joined"
+        );
     }
 }

@@ -6,8 +6,8 @@
 //!                                                                           guard (undoes active faults)
 //! ```
 //!
-//! A step fails if it changes nothing or its effect cannot be observed. `step` implements the kinds of steps, and `run` calls this module
-//! through [`StepRunner`].
+//! A step fails if it changes nothing or its effect cannot be observed. `step` implements the kinds
+//! of steps, and `run` calls this module through [`StepRunner`].
 
 mod event;
 pub(crate) mod footprint;

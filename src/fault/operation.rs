@@ -68,7 +68,8 @@ pub(crate) enum Work {
     EachNode(Target, Function<BrokerId, Call>),
     /// One call for the next broker that can join.
     Join(fn(BrokerId) -> Call),
-    /// Resolves the targets in order and continues with their nodes. `is_fault`: record the roles that the nodes had.
+    /// Resolves the targets in order and continues with their nodes. `is_fault`: record the roles
+    /// that the nodes had.
     Resolve {
         targets: Vec<Target>,
         is_fault: bool,
@@ -81,7 +82,8 @@ pub(crate) enum Work {
 
 #[derive(Clone)]
 pub(crate) struct Part {
-    /// Starts this long after the previous part was acknowledged, but not before that part is confirmed. `None`: immediately.
+    /// Starts this long after the previous part was acknowledged, but not before that part is
+    /// confirmed. `None`: immediately.
     pub(crate) after: Option<Duration>,
     pub(crate) round: Option<u32>,
     pub(crate) operation: Operation,
@@ -94,7 +96,8 @@ pub(crate) struct Call {
 }
 
 impl Operation {
-    /// An operation that takes no time and needs nothing special; `arguments` follow the kind's name in its summary.
+    /// An operation that takes no time and needs nothing special; `arguments` follow the kind's
+    /// name in its summary.
     pub(crate) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
         Self {
             kind,
@@ -117,70 +120,118 @@ impl Operation {
     }
 
     /// An operation that sends one admin request for `target`. `more` is appended to its summary.
-    pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
-        Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(StepDuration::admin_change())
+    pub(crate) fn admin(
+        kind: StepKind,
+        target: impl Display,
+        more: impl Display,
+        call: Call,
+    ) -> Self {
+        Self::new(kind, format!("{target}{more}"), Work::Call(call))
+            .on(target)
+            .takes(StepDuration::admin_change())
     }
 
     pub(crate) fn on(self, target: impl Display) -> Self {
-        Self { target: target.to_string(), ..self }
+        Self {
+            target: target.to_string(),
+            ..self
+        }
     }
 
     pub(crate) fn details(self, details: impl Display) -> Self {
-        Self { details: format!("{} {details}", self.details).trim_start().to_owned(), ..self }
+        Self {
+            details: format!("{} {details}", self.details)
+                .trim_start()
+                .to_owned(),
+            ..self
+        }
     }
 
     pub(crate) fn about(self, subject: Subject) -> Self {
         Self { subject, ..self }
     }
 
-    /// For a kind that both injects and ends a fault. The analysis pairs the two by their subjects and nodes.
+    /// For a kind that both injects and ends a fault. The analysis pairs the two by their subjects
+    /// and nodes.
     pub(crate) fn repairs_if(self, is_repair: bool) -> Self {
         Self { is_repair, ..self }
     }
 
     pub(crate) fn effect(&self) -> Effect {
-        if self.is_repair { Effect::Repair(NodeEffect::Unchanged) } else { self.kind.effect }
+        if self.is_repair {
+            Effect::Repair(NodeEffect::Unchanged)
+        } else {
+            self.kind.effect
+        }
     }
 
     /// Whether it sets a limit that stays in force.
     pub(crate) fn sets_limit(&self) -> bool {
-        self.kind.footprint.change == Change::Limit && !self.is_repair && (self.length)(1).acknowledged.least.is_zero()
+        self.kind.footprint.change == Change::Limit
+            && !self.is_repair
+            && (self.length)(1).acknowledged.least.is_zero()
     }
 
     /// The kind's name with the details.
     pub(crate) fn action(&self) -> String {
-        format!("{} {}", self.kind.name, self.details).trim_end().to_owned()
+        format!("{} {}", self.kind.name, self.details)
+            .trim_end()
+            .to_owned()
     }
 
     pub(crate) fn needs(self, capability: Capability) -> Self {
-        Self { needs: Some(capability), ..self }
+        Self {
+            needs: Some(capability),
+            ..self
+        }
     }
 
     pub(crate) fn takes(self, length: StepDuration) -> Self {
-        Self { length: Arc::new(move |_| length), ..self }
+        Self {
+            length: Arc::new(move |_| length),
+            ..self
+        }
     }
 }
 
 impl Work {
     /// A fault and, a while later, its repair.
     pub(crate) fn temporary(fault: Operation, duration: Duration, repair: Operation) -> Self {
-        let parts = [(None, fault), (Some(duration), repair)].map(|(after, operation)| Part { after, round: None, operation });
+        let parts = [(None, fault), (Some(duration), repair)].map(|(after, operation)| Part {
+            after,
+            round: None,
+            operation,
+        });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
     }
 }
 
 impl Call {
-    pub(crate) fn new<A: Clone + Send + Sync + 'static, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub(crate) fn new<A: Clone + Send + Sync + 'static, F>(
+        perform: fn(Attempt, A) -> F,
+        arguments: A,
+    ) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {
-        Self { perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()) }
+        Self {
+            perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()),
+        }
     }
 }
 
 /// The steps, with each `repeat` replaced by its body.
 pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
-    steps.iter().flat_map(|step| if let Work::Repeat(_, body) = &step.operation.work { flatten(body) } else { vec![step] }).collect()
+    steps
+        .iter()
+        .flat_map(|step| {
+            if let Work::Repeat(_, body) = &step.operation.work {
+                flatten(body)
+            } else {
+                vec![step]
+            }
+        })
+        .collect()
 }
 
 /// The number of brokers that the steps add.

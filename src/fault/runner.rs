@@ -1,7 +1,8 @@
 //! Runs a plan's steps against a cluster in real time and reports their progress.
 //!
-//! [`Schedule`] makes the decisions; this module does the I/O. Each step runs in its own task, so the next one can fire while it is still
-//! being confirmed. Dropping the future of [`StepRunner::run`] cancels all tasks; the [`Guards`] keep the faults that are still active.
+//! [`Schedule`] makes the decisions; this module does the I/O. Each step runs in its own task, so
+//! the next one can fire while it is still being confirmed. Dropping the future of
+//! [`StepRunner::run`] cancels all tasks; the [`Guards`] keep the faults that are still active.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -37,7 +38,8 @@ const CHANGE_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
 const REPORTS_MAX: usize = 64;
-/// A separate random stream for targets, so that they are independent of other uses of the plan's seed.
+/// A separate random stream for targets, so that they are independent of other uses of the plan's
+/// seed.
 const RANDOM_STREAM: u64 = 0x7461_7267;
 
 /// Runs steps on a cluster.
@@ -71,7 +73,13 @@ pub(crate) struct StepResults {
 impl StepRunner {
     /// `seed` is the plan's.
     #[cfg(test)]
-    pub(crate) fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
+    pub(crate) fn new(
+        cluster: Arc<dyn Cluster>,
+        clock: Clock,
+        seed: u64,
+        guards: Arc<Guards>,
+        observer: Arc<dyn StepObserver>,
+    ) -> Self {
         Self::build(cluster, None, clock, seed, guards, observer)
     }
 
@@ -82,7 +90,14 @@ impl StepRunner {
         guards: Arc<Guards>,
         observer: Arc<dyn StepObserver>,
     ) -> Self {
-        Self::build(Arc::clone(deployment) as _, Some(Arc::clone(deployment)), clock, seed, guards, observer)
+        Self::build(
+            Arc::clone(deployment) as _,
+            Some(Arc::clone(deployment)),
+            clock,
+            seed,
+            guards,
+            observer,
+        )
     }
 
     fn build(
@@ -93,8 +108,12 @@ impl StepRunner {
         guards: Arc<Guards>,
         observer: Arc<dyn StepObserver>,
     ) -> Self {
-        let probe_timeout = deployment.iter().map(|of| CONNECTIONS_PER_PROBE * of.connect_time()).fold(PROBE_TIMEOUT, Duration::max);
-        // In ZooKeeper mode only the controller accepts changes, and an added broker can become the controller.
+        let probe_timeout = deployment
+            .iter()
+            .map(|of| CONNECTIONS_PER_PROBE * of.connect_time())
+            .fold(PROBE_TIMEOUT, Duration::max);
+        // In ZooKeeper mode only the controller accepts changes, and an added broker can become the
+        // controller.
         let are_forwarded = cluster.zookeeper().is_empty();
         let listeners: Vec<HostPort> = cluster
             .nodes()
@@ -103,12 +122,30 @@ impl StepRunner {
             .filter_map(|node| node.client_listener.clone())
             .collect();
         let security = cluster.access().clients;
-        let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_retry_timeout(CHANGE_RETRY_TIMEOUT);
+        let admin = Admin::new(
+            listeners.clone(),
+            security.named(ADMIN_CLIENT_ID),
+            clock.clone(),
+        )
+        .with_retry_timeout(CHANGE_RETRY_TIMEOUT);
         let [probe, controller_probe] = [security, cluster.access().controllers].map(|security| {
-            let probe = Admin::new(listeners.clone(), security.named(PROBE_CLIENT_ID), clock.clone());
-            Arc::new(probe.with_call_timeout(probe_timeout).with_retry_timeout(Duration::ZERO))
+            let probe = Admin::new(
+                listeners.clone(),
+                security.named(PROBE_CLIENT_ID),
+                clock.clone(),
+            );
+            Arc::new(
+                probe
+                    .with_call_timeout(probe_timeout)
+                    .with_retry_timeout(Duration::ZERO),
+            )
         });
-        let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
+        let poller = Poller {
+            cluster: Arc::clone(&cluster),
+            probe,
+            controller_probe,
+            clock: clock.clone(),
+        };
         let admin = Arc::new(admin);
         let ledger = Arc::new(Ledger::new(0));
         let injector = Injector {
@@ -122,7 +159,15 @@ impl StepRunner {
             deleted_ids: Arc::default(),
             hung_apps: Arc::default(),
         };
-        Self { seed, context: StepContext { injector, poller, observer, observe_within: OBSERVE_TIMEOUT } }
+        Self {
+            seed,
+            context: StepContext {
+                injector,
+                poller,
+                observer,
+                observe_within: OBSERVE_TIMEOUT,
+            },
+        }
     }
 
     /// Sets the timeout for observing a step's effect (default 60 s).
@@ -143,12 +188,24 @@ impl StepRunner {
         self
     }
 
-    /// Runs steps, whose times count from `zero`, until all are finished. After the first failure, no more start.
+    /// Runs steps, whose times count from `zero`, until all are finished. After the first failure,
+    /// no more start.
     pub(crate) async fn run(&self, steps: &[Timed], zero: Moment) -> StepResults {
-        let brokers = self.context.injector.cluster.nodes().iter().filter(|node| node.is_broker);
-        let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
+        let brokers = self
+            .context
+            .injector
+            .cluster
+            .nodes()
+            .iter()
+            .filter(|node| node.is_broker);
+        let (joiners, brokers): (Vec<&Node>, Vec<&Node>) =
+            brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
-        let mut event_loop = EventLoop::new(self.context.clone(), Schedule::new(steps, ids(brokers), ids(joiners), zero), self.seed);
+        let mut event_loop = EventLoop::new(
+            self.context.clone(),
+            Schedule::new(steps, ids(brokers), ids(joiners), zero),
+            self.seed,
+        );
         while event_loop.advance().await {}
         event_loop.summary.dropped = event_loop.schedule.dropped();
         event_loop.summary
@@ -170,20 +227,38 @@ impl EventLoop {
         let mut rng = ChaCha12Rng::seed_from_u64(seed);
         rng.set_stream(RANDOM_STREAM);
         let (reporter, reports) = mpsc::channel(REPORTS_MAX);
-        Self { context, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: StepResults::default() }
+        Self {
+            context,
+            schedule,
+            rng,
+            tasks: JoinSet::new(),
+            reports,
+            reporter,
+            summary: StepResults::default(),
+        }
     }
 
     /// Executes the schedule's next instruction. Returns false when all steps are done.
     async fn advance(&mut self) -> bool {
         let Injector { clock, members, .. } = &self.context.injector;
-        match self.schedule.next(clock.now(), &|usage| members.is_used(usage)) {
+        match self
+            .schedule
+            .next(clock.now(), &|usage| members.is_used(usage))
+        {
             Instruction::Fire(step, call, nodes) => {
-                self.tasks.spawn(self.context.clone().perform(step, call, nodes, self.reporter.clone()));
+                self.tasks.spawn(self.context.clone().perform(
+                    step,
+                    call,
+                    nodes,
+                    self.reporter.clone(),
+                ));
             }
             Instruction::Resolve { target, is_fault } => {
                 let snapshot = self.context.poller.snapshot(&target, is_fault).await;
                 let target = self.context.poller.find_coordinator(target, members).await;
-                self.schedule.resolved(target.and_then(|target| target::nodes_of(&target, &snapshot, &mut self.rng)));
+                self.schedule.resolved(
+                    target.and_then(|target| target::nodes_of(&target, &snapshot, &mut self.rng)),
+                );
             }
             Instruction::Begin { step, nodes } => self.context.requested(&step, nodes),
             Instruction::Unresolved { step, error } => {
@@ -192,7 +267,9 @@ impl EventLoop {
                 self.context.finished(step.number, outcome.clone());
                 self.summary.failed.push((step, outcome));
             }
-            Instruction::GroupAcknowledged(step) => self.context.observer.acknowledged(step, clock.now()),
+            Instruction::GroupAcknowledged(step) => {
+                self.context.observer.acknowledged(step, clock.now())
+            }
             Instruction::GroupFinished(step, outcome) => self.context.finished(step, outcome),
             Instruction::Until(moment) => {
                 let due = clock.instant_of(moment);
@@ -225,7 +302,8 @@ impl EventLoop {
                 self.schedule.acknowledged(step, at);
             }
             StepReport::Finished(step, outcome) => {
-                let has_succeeded = outcome.is_done() || (step.operation.may_change_nothing && matches!(outcome, Outcome::NoOp(_)));
+                let has_succeeded = outcome.is_done()
+                    || (step.operation.may_change_nothing && matches!(outcome, Outcome::NoOp(_)));
                 self.schedule.finished(step.number, has_succeeded);
                 if !has_succeeded {
                     self.summary.failed.push((*step, outcome));
@@ -236,25 +314,53 @@ impl EventLoop {
 }
 
 impl StepContext {
-    async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<StepReport>) {
-        let Self { injector, poller, observer, observe_within: confirm_within } = self.clone();
-        let attempt = Attempt { injector, poller, confirm_within, observer, step, nodes, reports, requested: Arc::default() };
+    async fn perform(
+        self,
+        step: NumberedStep,
+        call: Call,
+        nodes: Vec<ResolvedNode>,
+        reports: mpsc::Sender<StepReport>,
+    ) {
+        let Self {
+            injector,
+            poller,
+            observer,
+            observe_within: confirm_within,
+        } = self.clone();
+        let attempt = Attempt {
+            injector,
+            poller,
+            confirm_within,
+            observer,
+            step,
+            nodes,
+            reports,
+            requested: Arc::default(),
+        };
         let confirmed = (call.perform)(attempt.clone()).await;
         // A step that failed its precondition has not been reported yet.
         attempt.request();
         let step = attempt.step.number;
-        let outcome = confirmed.map(|(at, detail)| self.observer.observed(step, at, detail)).err().unwrap_or(Outcome::Done);
+        let outcome = confirmed
+            .map(|(at, detail)| self.observer.observed(step, at, detail))
+            .err()
+            .unwrap_or(Outcome::Done);
         self.finished(step, outcome.clone());
         // The receiver lives as long as this task does.
-        let _ = attempt.reports.send(StepReport::Finished(Box::new(attempt.step), outcome)).await;
+        let _ = attempt
+            .reports
+            .send(StepReport::Finished(Box::new(attempt.step), outcome))
+            .await;
     }
 
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>) {
-        self.observer.requested(step, nodes, self.injector.clock.now());
+        self.observer
+            .requested(step, nodes, self.injector.clock.now());
     }
 
     fn finished(&self, step: StepNumber, outcome: Outcome) {
-        self.observer.finished(step, self.injector.clock.now(), outcome);
+        self.observer
+            .finished(step, self.injector.clock.now(), outcome);
     }
 }
 
@@ -280,22 +386,32 @@ impl Attempt {
     }
 
     pub(crate) fn report_removed_data(&self, node: BrokerId, is_whole_disk: bool) {
-        self.observer.removed_data(node, is_whole_disk, self.injector.clock.now());
+        self.observer
+            .removed_data(node, is_whole_disk, self.injector.clock.now());
     }
 
     /// Reports the step as requested, once.
     pub(crate) fn request(&self) {
-        self.requested.get_or_init(|| self.observer.requested(&self.step, self.nodes.clone(), self.injector.clock.now()));
+        self.requested.get_or_init(|| {
+            self.observer
+                .requested(&self.step, self.nodes.clone(), self.injector.clock.now())
+        });
     }
 
     /// Reports the step as acknowledged, which lets the next one fire.
     pub(crate) async fn acknowledge(&self, at: Moment) {
         self.observer.acknowledged(self.step.number, at);
-        let _ = self.reports.send(StepReport::Acknowledged(self.step.number, at)).await;
+        let _ = self
+            .reports
+            .send(StepReport::Acknowledged(self.step.number, at))
+            .await;
     }
 
     /// Makes the step's change, between its request and its acknowledgement.
-    pub(crate) async fn inject<T>(&self, change: impl Future<Output = Result<T, Outcome>>) -> Result<T, Outcome> {
+    pub(crate) async fn inject<T>(
+        &self,
+        change: impl Future<Output = Result<T, Outcome>>,
+    ) -> Result<T, Outcome> {
         self.request();
         let done = change.await?;
         self.acknowledge(self.injector.clock.now()).await;
@@ -303,13 +419,29 @@ impl Attempt {
     }
 
     /// Injects an admin request; `no_op` is Kafka's error code for "nothing to change".
-    pub(crate) async fn change<T>(&self, request: impl Future<Output = Result<T, AdminError>>, no_op: ErrorCode) -> Result<T, Outcome> {
-        let outcome = |error: AdminError| if error.code() == Some(no_op) { Outcome::NoOp(error.to_string()) } else { error.into() };
+    pub(crate) async fn change<T>(
+        &self,
+        request: impl Future<Output = Result<T, AdminError>>,
+        no_op: ErrorCode,
+    ) -> Result<T, Outcome> {
+        let outcome = |error: AdminError| {
+            if error.code() == Some(no_op) {
+                Outcome::NoOp(error.to_string())
+            } else {
+                error.into()
+            }
+        };
         self.inject(async { request.await.map_err(outcome) }).await
     }
 
     /// Polls until the change is visible from outside.
-    pub(crate) async fn confirm<L: Future<Output = PollResult<String>>>(&self, check: impl FnMut() -> L) -> Confirmed {
-        self.poller.until(CONFIRM_INTERVAL, self.confirm_within, check).await.map_err(Outcome::NotObserved)
+    pub(crate) async fn confirm<L: Future<Output = PollResult<String>>>(
+        &self,
+        check: impl FnMut() -> L,
+    ) -> Confirmed {
+        self.poller
+            .until(CONFIRM_INTERVAL, self.confirm_within, check)
+            .await
+            .map_err(Outcome::NotObserved)
     }
 }

@@ -29,7 +29,8 @@ pub(crate) struct Sight {
 pub(crate) struct ResolvedNode {
     /// The node id.
     pub(crate) id: BrokerId,
-    /// Whether it was the active controller. `None` if the query timed out or was not needed, as for a start.
+    /// Whether it was the active controller. `None` if the query timed out or was not needed, as
+    /// for a start.
     pub(crate) was_controller: Option<bool>,
     /// Number of partitions that it led. `None` if the query timed out or was not needed.
     pub(crate) led: Option<usize>,
@@ -79,19 +80,34 @@ pub(crate) enum TargetError {
     NotUsed(String),
 }
 
-/// Resolves `target` to at least one node. A coordinator target must already have been replaced by its node.
-pub(crate) fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
+/// Resolves `target` to at least one node. A coordinator target must already have been replaced by
+/// its node.
+pub(crate) fn nodes_of(
+    target: &Target,
+    snapshot: &Sight,
+    rng: &mut ChaCha12Rng,
+) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
         Target::Node(node) if snapshot.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),
         Target::LeaderOf(partition) => {
             let view = partition_of(partition, snapshot)?;
-            vec![view.leader.ok_or_else(|| TargetError::NoLeader(partition.clone()))?]
+            vec![
+                view.leader
+                    .ok_or_else(|| TargetError::NoLeader(partition.clone()))?,
+            ]
         }
         Target::FollowerOf(partition) => {
             let view = partition_of(partition, snapshot)?;
-            let mut followers = view.replicas.iter().filter(|replica| view.isr.contains(replica) && Some(**replica) != view.leader);
-            vec![*followers.next().ok_or_else(|| TargetError::NoFollower(partition.clone()))?]
+            let mut followers = view
+                .replicas
+                .iter()
+                .filter(|replica| view.isr.contains(replica) && Some(**replica) != view.leader);
+            vec![
+                *followers
+                    .next()
+                    .ok_or_else(|| TargetError::NoFollower(partition.clone()))?,
+            ]
         }
         Target::Controller => vec![snapshot.controller.ok_or(TargetError::NoController)?],
         Target::Random if snapshot.running.is_empty() => return Err(TargetError::NobodyRuns),
@@ -107,22 +123,43 @@ pub(crate) fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng)
 fn brokers_in(rack: &Rack, snapshot: &Sight) -> Result<Vec<BrokerId>, TargetError> {
     let ids = rack.select(&snapshot.brokers);
     let mut listed = snapshot.view.iter().flat_map(|view| &view.brokers);
-    if let Some(broker) = listed.find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(&rack.name))) {
+    if let Some(broker) = listed
+        .find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(&rack.name)))
+    {
         return Err(TargetError::WrongRack(broker.id, rack.name.clone()));
     }
-    if ids.is_empty() { Err(TargetError::EmptyRack(rack.name.clone())) } else { Ok(ids) }
+    if ids.is_empty() {
+        Err(TargetError::EmptyRack(rack.name.clone()))
+    } else {
+        Ok(ids)
+    }
 }
 
-fn partition_of<'a>(partition: &TopicPartition, snapshot: &'a Sight) -> Result<&'a PartitionView, TargetError> {
-    let view = snapshot.view.as_ref().ok_or_else(|| TargetError::NoResponse(partition.to_string()))?;
-    view.partition(partition).ok_or_else(|| TargetError::NoSuchPartition(partition.clone()))
+fn partition_of<'a>(
+    partition: &TopicPartition,
+    snapshot: &'a Sight,
+) -> Result<&'a PartitionView, TargetError> {
+    let view = snapshot
+        .view
+        .as_ref()
+        .ok_or_else(|| TargetError::NoResponse(partition.to_string()))?;
+    view.partition(partition)
+        .ok_or_else(|| TargetError::NoSuchPartition(partition.clone()))
 }
 
 fn describe(id: BrokerId, snapshot: &Sight) -> ResolvedNode {
     let led_in = |view: &ClusterView| {
-        view.topics.iter().flat_map(|topic| &topic.partitions).filter(|partition| partition.leader == Some(id)).count()
+        view.topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .filter(|partition| partition.leader == Some(id))
+            .count()
     };
-    ResolvedNode { id, was_controller: snapshot.controller.map(|controller| controller == id), led: snapshot.view.as_ref().map(led_in) }
+    ResolvedNode {
+        id,
+        was_controller: snapshot.controller.map(|controller| controller == id),
+        led: snapshot.view.as_ref().map(led_in),
+    }
 }
 
 #[cfg(test)]
@@ -135,18 +172,28 @@ mod tests {
     use crate::kafka::admin::{BrokerView, TopicView};
 
     fn partition(index: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
-        PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, None, &[3, 1, 2], isr) }
+        PartitionView {
+            leader: leader.map(BrokerId),
+            ..PartitionView::sample(index, None, &[3, 1, 2], isr)
+        }
     }
 
     fn snapshot() -> Sight {
-        let partitions = vec![partition(0, Some(3), &[2, 3, 1]), partition(1, None, &[1]), partition(2, Some(3), &[3])];
+        let partitions = vec![
+            partition(0, Some(3), &[2, 3, 1]),
+            partition(1, None, &[1]),
+            partition(2, Some(3), &[3]),
+        ];
         let orders = TopicView::orders(partitions);
         Sight {
             nodes: ids(&[1, 2, 3, 4]),
             brokers: ids(&[1, 2, 3]),
             running: ids(&[1, 3]),
             controller: Some(BrokerId(4)),
-            view: Some(ClusterView { topics: vec![orders], ..ClusterView::default() }),
+            view: Some(ClusterView {
+                topics: vec![orders],
+                ..ClusterView::default()
+            }),
         }
     }
 
@@ -160,7 +207,8 @@ mod tests {
         let rows = [
             (Target::Node(BrokerId(2)), vec![2]),
             (Target::LeaderOf(orders(0)), vec![3]),
-            // Use replica order, not ISR order, so that the choice does not depend on which follower rejoined last.
+            // Use replica order, not ISR order, so that the choice does not depend on which
+            // follower rejoined last.
             (Target::FollowerOf(orders(0)), vec![1]),
             (Target::Controller, vec![4]),
             (Target::All, vec![1, 2, 3]),
@@ -172,27 +220,72 @@ mod tests {
 
     #[test]
     fn a_rack_includes_its_stopped_brokers_and_must_match_the_cluster() {
-        let rack = |name| Target::Rack(Rack { name: String::from(name), all: vec!["a".into(), "b".into()] });
-        assert_eq!((resolved(&rack("a"), &snapshot()), resolved(&rack("b"), &snapshot())), (Ok(vec![1, 3]), Ok(vec![2])));
-        assert_eq!(resolved(&rack("c"), &snapshot()), Err(TargetError::EmptyRack("c".into())));
+        let rack = |name| {
+            Target::Rack(Rack {
+                name: String::from(name),
+                all: vec!["a".into(), "b".into()],
+            })
+        };
+        assert_eq!(
+            (
+                resolved(&rack("a"), &snapshot()),
+                resolved(&rack("b"), &snapshot())
+            ),
+            (Ok(vec![1, 3]), Ok(vec![2]))
+        );
+        assert_eq!(
+            resolved(&rack("c"), &snapshot()),
+            Err(TargetError::EmptyRack("c".into()))
+        );
         let mut snapshot = snapshot();
-        let broker = BrokerView { id: BrokerId(3), listener: HostPort::new("127.0.0.1", 1), rack: Some("b".into()), is_fenced: false };
+        let broker = BrokerView {
+            id: BrokerId(3),
+            listener: HostPort::new("127.0.0.1", 1),
+            rack: Some("b".into()),
+            is_fenced: false,
+        };
         snapshot.view.as_mut().unwrap().brokers.push(broker);
         for name in ["a", "b"] {
-            assert_eq!(resolved(&rack(name), &snapshot), Err(TargetError::WrongRack(BrokerId(3), name.into())));
+            assert_eq!(
+                resolved(&rack(name), &snapshot),
+                Err(TargetError::WrongRack(BrokerId(3), name.into()))
+            );
         }
     }
 
     #[test]
     fn a_target_without_a_node_is_an_error() {
         let full = snapshot();
-        let empty = Sight { nodes: ids(&[1]), ..Sight::default() };
+        let empty = Sight {
+            nodes: ids(&[1]),
+            ..Sight::default()
+        };
         let rows = [
-            (Target::Node(BrokerId(9)), &full, TargetError::NoSuchNode(BrokerId(9))),
-            (Target::LeaderOf(orders(7)), &full, TargetError::NoSuchPartition(orders(7))),
-            (Target::LeaderOf(orders(1)), &full, TargetError::NoLeader(orders(1))),
-            (Target::FollowerOf(orders(2)), &full, TargetError::NoFollower(orders(2))),
-            (Target::LeaderOf(orders(0)), &empty, TargetError::NoResponse("orders/0".to_owned())),
+            (
+                Target::Node(BrokerId(9)),
+                &full,
+                TargetError::NoSuchNode(BrokerId(9)),
+            ),
+            (
+                Target::LeaderOf(orders(7)),
+                &full,
+                TargetError::NoSuchPartition(orders(7)),
+            ),
+            (
+                Target::LeaderOf(orders(1)),
+                &full,
+                TargetError::NoLeader(orders(1)),
+            ),
+            (
+                Target::FollowerOf(orders(2)),
+                &full,
+                TargetError::NoFollower(orders(2)),
+            ),
+            (
+                Target::LeaderOf(orders(0)),
+                &empty,
+                TargetError::NoResponse("orders/0".to_owned()),
+            ),
             (Target::Controller, &empty, TargetError::NoController),
             (Target::Random, &empty, TargetError::NobodyRuns),
             (Target::All, &empty, TargetError::NobodyRuns),
@@ -206,7 +299,13 @@ mod tests {
     fn random_takes_only_running_brokers_and_repeats_with_its_seed() {
         let draw = |seed| {
             let mut rng = ChaCha12Rng::seed_from_u64(seed);
-            (0..32).map(|_| nodes_of(&Target::Random, &snapshot(), &mut rng).unwrap()[0].id.0).collect::<Vec<_>>()
+            (0..32)
+                .map(|_| {
+                    nodes_of(&Target::Random, &snapshot(), &mut rng).unwrap()[0]
+                        .id
+                        .0
+                })
+                .collect::<Vec<_>>()
         };
         assert_eq!(draw(7), draw(7));
         assert_ne!(draw(7), draw(8));
@@ -217,9 +316,26 @@ mod tests {
     fn a_resolved_node_has_its_roles() {
         let mut rng = ChaCha12Rng::seed_from_u64(7);
         let node = nodes_of(&Target::Node(BrokerId(3)), &snapshot(), &mut rng).unwrap()[0];
-        assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: Some(false), led: Some(2) });
-        let empty = Sight { nodes: ids(&[3]), ..Sight::default() };
+        assert_eq!(
+            node,
+            ResolvedNode {
+                id: BrokerId(3),
+                was_controller: Some(false),
+                led: Some(2)
+            }
+        );
+        let empty = Sight {
+            nodes: ids(&[3]),
+            ..Sight::default()
+        };
         let node = nodes_of(&Target::Node(BrokerId(3)), &empty, &mut rng).unwrap()[0];
-        assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: None, led: None });
+        assert_eq!(
+            node,
+            ResolvedNode {
+                id: BrokerId(3),
+                was_controller: None,
+                led: None
+            }
+        );
     }
 }

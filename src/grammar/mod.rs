@@ -1,6 +1,8 @@
-//! Types with which `step` and `plan` declare their tables and keys, and the reader (`raw`) that checks TOML against them.
+//! Types with which `step` and `plan` declare their tables and keys, and the reader (`raw`) that
+//! checks TOML against them.
 //!
-//! The declarations are the single source for validation, "did you mean" hints, defaults and the JSON Schema.
+//! The declarations are the single source for validation, "did you mean" hints, defaults and the
+//! JSON Schema.
 
 pub(crate) mod diagnostic;
 pub(crate) mod problem;
@@ -141,13 +143,36 @@ impl Table {
     }
 }
 
-pub(crate) const fn key(name: &'static str, kind: Kind, presence: Presence, example: &'static str, about: &'static str) -> Key {
-    Key { name, kind, presence, example, about }
+pub(crate) const fn key(
+    name: &'static str,
+    kind: Kind,
+    presence: Presence,
+    example: &'static str,
+    about: &'static str,
+) -> Key {
+    Key {
+        name,
+        kind,
+        presence,
+        example,
+        about,
+    }
 }
 
 /// A key that takes one of these words, of which the first is the default.
-pub(crate) const fn choice(name: &'static str, words: &'static [&'static str], example: &'static str, about: &'static str) -> Key {
-    key(name, Kind::Choice { words }, Presence::Default(words[0]), example, about)
+pub(crate) const fn choice(
+    name: &'static str,
+    words: &'static [&'static str],
+    example: &'static str,
+    about: &'static str,
+) -> Key {
+    key(
+        name,
+        Kind::Choice { words },
+        Presence::Default(words[0]),
+        example,
+        about,
+    )
 }
 
 pub(crate) const fn arguments(
@@ -157,7 +182,13 @@ pub(crate) const fn arguments(
     keys: &'static [Key],
     choices: &'static [OneOf],
 ) -> Table {
-    Table { name, id, about, keys, choices }
+    Table {
+        name,
+        id,
+        about,
+        keys,
+        choices,
+    }
 }
 
 /// Names of plans, topics and groups may use the characters that Kafka allows in topic names.
@@ -165,43 +196,82 @@ pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 /// Kafka's limit of 249, minus room for `-0` and the additions in client ids.
 pub(crate) const NAME_BYTES_MAX: usize = 200;
 /// The conditions of `wait` and `then`.
-pub(crate) const CONDITION_PATTERN: &str =
-    r"^(isr-full|caught-up|clients-recovered|apps-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
+pub(crate) const CONDITION_PATTERN: &str = r"^(isr-full|caught-up|clients-recovered|apps-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
 pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B */ *s$";
-pub(crate) const BYTE_RATE_OR_NONE: Kind =
-    Kind::Text { what: "bytes per second in quotes, or \"none\"", pattern: r"^(none|[0-9]+ *([kKMG]|[KMG]i)?B */ *s)$" };
+pub(crate) const BYTE_RATE_OR_NONE: Kind = Kind::Text {
+    what: "bytes per second in quotes, or \"none\"",
+    pattern: r"^(none|[0-9]+ *([kKMG]|[KMG]i)?B */ *s)$",
+};
 /// The range of CPU limits that a step can set, in thousandths of a core.
 pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
 /// Its ends, in cores.
-pub(crate) const CPU_CORES: [f64; 2] = [*CPU_THOUSANDTHS.start() as f64 / 1000.0, *CPU_THOUSANDTHS.end() as f64 / 1000.0];
+pub(crate) const CPU_CORES: [f64; 2] = [
+    *CPU_THOUSANDTHS.start() as f64 / 1000.0,
+    *CPU_THOUSANDTHS.end() as f64 / 1000.0,
+];
 pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
 
-pub(crate) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
-pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
-pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
-pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
-pub(crate) const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
+pub(crate) const TEXT: Kind = Kind::Text {
+    what: "a string",
+    pattern: "",
+};
+pub(crate) const NAME: Kind = Kind::Text {
+    what: "a name in quotes",
+    pattern: NAME_PATTERN,
+};
+pub(crate) const TOPIC_NAME: Kind = Kind::Text {
+    what: "a topic name in quotes",
+    pattern: NAME_PATTERN,
+};
+pub(crate) const PARTITIONS: Kind = Kind::Integer {
+    min: 1,
+    max: 10_000,
+};
+pub(crate) const PARTITION: Kind = Kind::Integer {
+    min: 0,
+    max: PARTITION_MAX,
+};
 pub(crate) const PARTITION_MAX: u64 = 9_999;
 pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 /// The replicas of each partition.
 pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
-pub(crate) const NODE_ID: Kind = Kind::Integer { min: 0, max: i32::MAX as u64 };
+pub(crate) const NODE_ID: Kind = Kind::Integer {
+    min: 0,
+    max: i32::MAX as u64,
+};
 /// The `config-file` key that accompanies a `config` table.
 pub(crate) const fn config_file(example: &'static str) -> Key {
-    let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";
+    let about = "Java properties file, relative to the plan. `config` overrides it, and its \
+                 secrets are not read.";
     key("config-file", PATH, Presence::Optional, example, about)
 }
-pub(crate) const KAFKA_VERSION: Kind = Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" };
+pub(crate) const KAFKA_VERSION: Kind = Kind::Text {
+    what: "a version in quotes",
+    pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$",
+};
 /// The `image` key that accompanies a `kafka` key.
 pub(crate) const KAFKA_IMAGE: Key = key(
     "image",
-    Kind::Text { what: "an image name in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9._/:@-]*$" },
+    Kind::Text {
+        what: "an image name in quotes",
+        pattern: "^[A-Za-z0-9][A-Za-z0-9._/:@-]*$",
+    },
     Presence::Optional,
     "image = \"example/kafka:4.3.0\"",
-    "Image of that version, derived from apache/kafka. Requires `--allow-exec`. Default: apache/kafka.",
+    "Image of that version, derived from apache/kafka. Requires `--allow-exec`. Default: \
+     apache/kafka.",
 );
-pub(crate) const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
+pub(crate) const PATH: Kind = Kind::Text {
+    what: "a path in quotes",
+    pattern: "",
+};
 /// The key that names an existing topic.
-pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Presence::Required, "topic = \"orders\"", "Topic name.");
+pub(crate) const TOPIC: Key = key(
+    "topic",
+    TOPIC_NAME,
+    Presence::Required,
+    "topic = \"orders\"",
+    "Topic name.",
+);

@@ -1,6 +1,7 @@
 //! Errors and warnings about a plan, and their collector.
 //!
-//! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders them.
+//! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders
+//! them.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -31,7 +32,8 @@ pub struct Problem {
     pub(crate) label: String,
     /// Suggested fixes.
     pub hints: Vec<String>,
-    /// Whether it reports a missing item. After a syntax error, the item may only have failed to parse.
+    /// Whether it reports a missing item. After a syntax error, the item may only have failed to
+    /// parse.
     pub(crate) absent: bool,
     /// Set if `span` lies in the plan's copy of another file.
     pub(crate) origin: Option<Origin>,
@@ -51,20 +53,37 @@ impl Problem {
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let message = message.into();
         let label = String::new();
-        Self { severity: Severity::Error, span, message, label, hints: Vec::new(), absent: false, origin: None }
+        Self {
+            severity: Severity::Error,
+            span,
+            message,
+            label,
+            hints: Vec::new(),
+            absent: false,
+            origin: None,
+        }
     }
 
     /// A likely mistake that does not prevent a run.
     pub(crate) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
-        Self { severity: Severity::Warning, ..Self::error(span, message) }
+        Self {
+            severity: Severity::Warning,
+            ..Self::error(span, message)
+        }
     }
 
     pub(crate) fn note(span: Range<usize>, message: impl Into<String>) -> Self {
-        Self { severity: Severity::Note, ..Self::error(span, message) }
+        Self {
+            severity: Severity::Note,
+            ..Self::error(span, message)
+        }
     }
 
     pub(crate) fn label(self, label: impl Into<String>) -> Self {
-        Self { label: label.into(), ..self }
+        Self {
+            label: label.into(),
+            ..self
+        }
     }
 
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
@@ -72,19 +91,30 @@ impl Problem {
         self
     }
 
-    /// Adds a "did you mean" hint if `known` has a word similar to `word`. Otherwise lists the known words, up to a limit.
-    pub(crate) fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
+    /// Adds a "did you mean" hint if `known` has a word similar to `word`. Otherwise lists the
+    /// known words, up to a limit.
+    pub(crate) fn did_you_mean<'k>(
+        self,
+        word: &str,
+        known: impl IntoIterator<Item = &'k str>,
+    ) -> Self {
         let known: Vec<&str> = known.into_iter().collect();
         match nearest(word, &known) {
             Some(near) => self.hint(format!("did you mean `{near}`?")),
             None if known.is_empty() => self.hint("the plan does not define any"),
-            None if known.len() > KNOWN_SHOWN_MAX => self.hint(format!("valid values include {}", list(&known[..KNOWN_SHOWN_MAX]))),
+            None if known.len() > KNOWN_SHOWN_MAX => self.hint(format!(
+                "valid values include {}",
+                list(&known[..KNOWN_SHOWN_MAX])
+            )),
             None => self.hint(format!("expected one of {}", list(&known))),
         }
     }
 
     pub(crate) fn absent(self) -> Self {
-        Self { absent: true, ..self }
+        Self {
+            absent: true,
+            ..self
+        }
     }
 }
 
@@ -95,7 +125,11 @@ const CANDIDATES_MAX: usize = 1_000;
 pub(crate) const PROBLEMS_MAX: usize = 100;
 
 pub(crate) fn list(words: &[&str]) -> String {
-    words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
+    words
+        .iter()
+        .map(|word| format!("`{word}`"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
@@ -106,7 +140,9 @@ pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
         .iter()
         .copied()
         // The length difference is a cheap lower bound on the edit distance.
-        .filter(|candidate| candidate.len().abs_diff(folded.chars().count()) <= 1 + candidate.len() / 4)
+        .filter(|candidate| {
+            candidate.len().abs_diff(folded.chars().count()) <= 1 + candidate.len() / 4
+        })
         .take(CANDIDATES_MAX)
         .filter(|candidate| edits(candidate) <= 1 + candidate.len() / 4 && score(candidate) > 0.6)
         .max_by(|a, b| edits(b).cmp(&edits(a)).then(score(a).total_cmp(&score(b))))
@@ -126,10 +162,16 @@ impl Collector {
     /// Adds a problem unless it is a duplicate; steps inside `repeat` are checked more than once.
     pub(crate) fn push(&self, problem: Problem) {
         let mut problems = self.problems.borrow_mut();
-        let count = if problem.severity == Severity::Error { &self.errors } else { &self.warnings };
+        let count = if problem.severity == Severity::Error {
+            &self.errors
+        } else {
+            &self.warnings
+        };
         if count.get() < PROBLEMS_MAX && !problems.contains(&problem) {
             count.set(count.get() + 1);
-            let last = (count.get() == PROBLEMS_MAX).then(|| format!("only the first {PROBLEMS_MAX} problems of this kind are reported"));
+            let last = (count.get() == PROBLEMS_MAX).then(|| {
+                format!("only the first {PROBLEMS_MAX} problems of this kind are reported")
+            });
             problems.push(last.into_iter().fold(problem, Problem::hint));
         }
     }
@@ -154,7 +196,11 @@ impl Collector {
         let origins = self.origins.into_inner();
         for problem in &mut problems {
             problem.origin = origins.get(&problem.span.start).cloned();
-            let hint = problem.origin.as_ref().and_then(|origin| origin.hint).filter(|_| problem.severity == Severity::Error);
+            let hint = problem
+                .origin
+                .as_ref()
+                .and_then(|origin| origin.hint)
+                .filter(|_| problem.severity == Severity::Error);
             problem.hints.extend(hint.map(str::to_owned));
         }
         problems.order_by_key(|problem| (problem.span.start, problem.span.end));
@@ -169,9 +215,12 @@ mod tests {
     #[test]
     fn the_nearest_word_is_near() {
         let known = ["kill", "stop", "start", "restart", "add-partitions"];
-        for (word, near) in
-            [("kil", Some("kill")), ("strat", Some("start")), ("add_partitions", Some("add-partitions")), ("Kill", Some("kill"))]
-        {
+        for (word, near) in [
+            ("kil", Some("kill")),
+            ("strat", Some("start")),
+            ("add_partitions", Some("add-partitions")),
+            ("Kill", Some("kill")),
+        ] {
             assert_eq!(nearest(word, &known), near, "{word}");
         }
         assert_eq!(nearest("frobnicate", &known), None);
@@ -183,7 +232,11 @@ mod tests {
         problems.push(Problem::error(5..6, "later"));
         problems.push(Problem::error(1..2, "sooner"));
         problems.push(Problem::error(5..6, "later"));
-        let messages: Vec<String> = problems.into_sorted().into_iter().map(|problem| problem.message).collect();
+        let messages: Vec<String> = problems
+            .into_sorted()
+            .into_iter()
+            .map(|problem| problem.message)
+            .collect();
         assert_eq!(messages, ["sooner", "later"]);
     }
 }

@@ -21,7 +21,8 @@ const ACTIONS_MAX: u64 = 4;
 
 const TIMES_FACTOR: u64 = 12;
 
-/// A member that loses these responses can leave a second member ID behind, for which the group waits a whole session.
+/// A member that loses these responses can leave a second member ID behind, for which the group
+/// waits a whole session.
 pub(super) const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat"];
 
 /// The field names are an interface: `hunt.json` holds them in `rules`.
@@ -49,23 +50,35 @@ pub(crate) struct HuntFault(pub(crate) Vec<Injection>);
 
 impl Injection {
     pub(super) fn request(&self) -> Option<&RequestFault> {
-        if let Self::Request(request) = self { Some(request) } else { None }
+        if let Self::Request(request) = self {
+            Some(request)
+        } else {
+            None
+        }
     }
 
     /// A correct client may stop on it.
     pub(super) fn is_fatal(&self) -> bool {
-        let known = self.request().and_then(|request| broker_error(&request.api, request.error.as_deref()?));
+        let known = self
+            .request()
+            .and_then(|request| broker_error(&request.api, request.error.as_deref()?));
         known.is_some_and(|known| known.reaction == Reaction::MayStop)
     }
 
     /// It can use up the retries of a correct client.
     pub(super) fn duration(&self) -> bool {
-        matches!(self, Self::Steps { steps } if steps.duration()) || self.request().is_some_and(|request| request.for_ms.is_some())
+        matches!(self, Self::Steps { steps } if steps.duration())
+            || self
+                .request()
+                .is_some_and(|request| request.for_ms.is_some())
     }
 
-    /// Each firing then waits for the recovery from the one before, so more of them do not use up the client's retries.
+    /// Each firing then waits for the recovery from the one before, so more of them do not use up
+    /// the client's retries.
     fn is_repeatable(&self) -> bool {
-        self.request().is_some_and(|request| request.phase >= Some(ClientPhase::Transaction)) && !self.is_fatal()
+        self.request()
+            .is_some_and(|request| request.phase >= Some(ClientPhase::Transaction))
+            && !self.is_fatal()
     }
 }
 
@@ -79,14 +92,18 @@ impl HuntFault {
     }
 
     pub(super) fn kills_broker(&self) -> bool {
-        self.0.iter().any(|injection| matches!(injection, Injection::Broker { .. }))
+        self.0
+            .iter()
+            .any(|injection| matches!(injection, Injection::Broker { .. }))
     }
 
     /// It needs more than the proxy, the application's processes and a record in its input.
     pub(super) fn changes_cluster(&self) -> bool {
         self.0.iter().any(|injection| match injection {
             Injection::Request(request) => request.action == RuleAction::MoveLeaders,
-            Injection::Steps { steps } => matches!(steps, StepFault::RecreateTopic(_) | StepFault::Retention(_)),
+            Injection::Steps { steps } => {
+                matches!(steps, StepFault::RecreateTopic(_) | StepFault::Retention(_))
+            }
             Injection::Broker { .. } => true,
             Injection::Poison { .. } => false,
         })
@@ -119,16 +136,29 @@ impl HuntFault {
     /// The failure that lasts while its second injection acts.
     pub(super) fn outage(&self) -> Option<&RequestFault> {
         match &self.0[..] {
-            [Injection::Request(outage), Injection::Request(action)] if action.wait_ms.is_some() => Some(outage),
+            [Injection::Request(outage), Injection::Request(action)]
+                if action.wait_ms.is_some() =>
+            {
+                Some(outage)
+            }
             _ => None,
         }
     }
 
-    /// Whether both end with the same action at the same API, in the same outage if any. A delay that prolongs a rebalance is a kind of its own.
+    /// Whether both end with the same action at the same API, in the same outage if any. A delay
+    /// that prolongs a rebalance is a kind of its own.
     pub(super) fn is_like(&self, other: &Self) -> bool {
-        let last = self.requests().next_back().zip(other.requests().next_back());
-        let kind =
-            |request: &RequestFault| (request.action, request.action == RuleAction::Delay && request.phase == Some(ClientPhase::Rebalance));
+        let last = self
+            .requests()
+            .next_back()
+            .zip(other.requests().next_back());
+        let kind = |request: &RequestFault| {
+            (
+                request.action,
+                request.action == RuleAction::Delay
+                    && request.phase == Some(ClientPhase::Rebalance),
+            )
+        };
         last.is_some_and(|(one, other)| one.api == other.api && kind(one) == kind(other))
             && self.outage() == other.outage()
             && self.needs_timeout() == other.needs_timeout()
@@ -136,7 +166,9 @@ impl HuntFault {
 
     /// A trial has only one first start.
     pub(super) fn needs_first_start(&self) -> bool {
-        self.requests().next().is_some_and(|first| first.phase == Some(ClientPhase::StartUp))
+        self.requests()
+            .next()
+            .is_some_and(|first| first.phase == Some(ClientPhase::StartUp))
     }
 
     pub(super) fn with_times(&self, times: u64) -> Self {
@@ -155,7 +187,8 @@ impl HuntFault {
         self.requests().next().map_or(1, |first| first.times)
     }
 
-    /// A rank, the lowest for the likeliest cause of lost or duplicated records. `None`: it rarely is one.
+    /// A rank, the lowest for the likeliest cause of lost or duplicated records. `None`: it rarely
+    /// is one.
     ///
     /// `were_acknowledged`: brokers had the records, so the end of a process cannot have lost them.
     pub(super) fn risk_to_records(&self, were_acknowledged: bool) -> Option<u8> {
@@ -163,7 +196,9 @@ impl HuntFault {
             (RuleAction::Kill | RuleAction::Restart, _) if were_acknowledged => None,
             (RuleAction::MoveLeaders, true) if were_acknowledged => Some(0),
             (RuleAction::Kill, _) | (RuleAction::ErrorAfter, true) => Some(0),
-            (RuleAction::Restart, _) | (RuleAction::LoseResponse | RuleAction::Hold, true) => Some(1),
+            (RuleAction::Restart, _) | (RuleAction::LoseResponse | RuleAction::Hold, true) => {
+                Some(1)
+            }
             (RuleAction::Error, true) => Some(2),
             (_, true) => Some(3),
             (_, false) => None,
@@ -173,9 +208,16 @@ impl HuntFault {
 
     /// More likely to trigger a race, unless it is at its limit.
     pub(super) fn stronger(&self) -> Self {
-        let is_slow =
-            self.requests().any(|request| request.action.is_outside_proxy() || request.delay_ms > Some(1_000) || request.for_ms.is_some());
-        self.with_times((self.times() * TIMES_FACTOR).min(if is_slow { ACTIONS_MAX } else { TIMES_MAX }))
+        let is_slow = self.requests().any(|request| {
+            request.action.is_outside_proxy()
+                || request.delay_ms > Some(1_000)
+                || request.for_ms.is_some()
+        });
+        self.with_times((self.times() * TIMES_FACTOR).min(if is_slow {
+            ACTIONS_MAX
+        } else {
+            TIMES_MAX
+        }))
     }
 }
 
@@ -183,7 +225,9 @@ impl fmt::Display for Injection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Request(request) => request.fmt(f),
-            Self::Broker { kill_broker } => write!(f, "the broker {kill_broker} is killed and stays down"),
+            Self::Broker { kill_broker } => {
+                write!(f, "the broker {kill_broker} is killed and stays down")
+            }
             Self::Poison { poison } => write!(f, "a malformed record is written to {poison}"),
             Self::Steps { steps } => steps.fmt(f),
         }
@@ -220,7 +264,11 @@ pub(crate) struct Trial {
 }
 
 pub(super) fn rule_name(part: usize, injection: usize) -> String {
-    if injection == 0 { format!("fault-{}", part + 1) } else { format!("fault-{}-then", part + 1) }
+    if injection == 0 {
+        format!("fault-{}", part + 1)
+    } else {
+        format!("fault-{}-then", part + 1)
+    }
 }
 
 impl Trial {
@@ -230,13 +278,19 @@ impl Trial {
     }
 
     pub(super) fn is_long(&self) -> bool {
-        self.purpose == Purpose::Search && self.parts.iter().any(|part| part.fault.needs_own_trial())
+        self.purpose == Purpose::Search
+            && self.parts.iter().any(|part| part.fault.needs_own_trial())
     }
 
     /// The lifetime of the application's SASL sessions, if it is limited.
     pub(crate) fn session(&self) -> Option<Duration> {
-        let expiry = Injection::Steps { steps: StepFault::SessionExpiry };
-        self.parts.iter().any(|part| part.fault.0.contains(&expiry)).then_some(SESSION)
+        let expiry = Injection::Steps {
+            steps: StepFault::SessionExpiry,
+        };
+        self.parts
+            .iter()
+            .any(|part| part.fault.0.contains(&expiry))
+            .then_some(SESSION)
     }
 
     pub(crate) fn is_clean_run(&self) -> bool {
@@ -258,7 +312,13 @@ impl Trial {
             .parts
             .iter()
             .flat_map(|part| &part.fault.0)
-            .find_map(|one| if let Injection::Steps { steps } = one { Some(steps) } else { None });
+            .find_map(|one| {
+                if let Injection::Steps { steps } = one {
+                    Some(steps)
+                } else {
+                    None
+                }
+            });
         let (warmup, steady, recovery) = match (self.purpose, steps.map(StepFault::seconds)) {
             (Purpose::Clean, _) => CLEAN_PHASES,
             (Purpose::Control, _) => (1, 1, 4),
@@ -269,7 +329,10 @@ impl Trial {
             _ => (1, 1, 1),
         };
         let warmup = warmup + self.start_up;
-        format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
+        format!(
+            "[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \
+             \"{recovery}s\"\n"
+        )
     }
 
     pub(crate) fn tables(&self) -> String {
@@ -278,8 +341,12 @@ impl Trial {
             for (at, injection) in fault.0.iter().enumerate() {
                 text += &match injection {
                     Injection::Request(request) => self.rule_table(part, at, request),
-                    Injection::Broker { kill_broker } => step_table(0, &format!("kill = {{ broker = {} }}", quoted(kill_broker))),
-                    Injection::Poison { poison } => step_table(0, &format!("poison = {{ topic = {} }}", quoted(poison))),
+                    Injection::Broker { kill_broker } => {
+                        step_table(0, &format!("kill = {{ broker = {} }}", quoted(kill_broker)))
+                    }
+                    Injection::Poison { poison } => {
+                        step_table(0, &format!("poison = {{ topic = {} }}", quoted(poison)))
+                    }
                     Injection::Steps { steps } => steps.tables(),
                 };
             }
@@ -290,20 +357,42 @@ impl Trial {
     fn rule_table(&self, part: usize, at: usize, request: &RequestFault) -> String {
         let texts = [
             ("name", Some(rule_name(part, at))),
-            ("after", at.checked_sub(1).map(|first| rule_name(part, first))),
-            ("wait", request.wait_ms.map(|_| show_duration(request.wait()))),
+            (
+                "after",
+                at.checked_sub(1).map(|first| rule_name(part, first)),
+            ),
+            (
+                "wait",
+                request.wait_ms.map(|_| show_duration(request.wait())),
+            ),
             ("api", Some(request.api.clone())),
             ("phase", request.phase.map(|phase| phase.name().to_owned())),
             ("action", Some(request.action.name().to_owned())),
             ("error", request.error.clone()),
             ("delay", request.delay().map(show_duration)),
-            ("for", request.for_ms.map(|_| show_duration(request.duration()))),
-            ("within", (self.grace.is_some() || self.purpose == Purpose::Search).then(|| show_duration(self.within))),
+            (
+                "for",
+                request.for_ms.map(|_| show_duration(request.duration())),
+            ),
+            (
+                "within",
+                (self.grace.is_some() || self.purpose == Purpose::Search)
+                    .then(|| show_duration(self.within)),
+            ),
         ];
         let mut text = "\n[[rule]]\n".to_owned();
-        text.extend(texts.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}\n", toml::Value::from(value?)))));
+        text.extend(
+            texts.into_iter().filter_map(|(key, value)| {
+                Some(format!("{key} = {}\n", toml::Value::from(value?)))
+            }),
+        );
         let counts = [("nth", request.nth), ("times", request.times)];
-        text.extend(counts.into_iter().filter(|(_, count)| *count > 1).map(|(key, count)| format!("{key} = {count}\n")));
+        text.extend(
+            counts
+                .into_iter()
+                .filter(|(_, count)| *count > 1)
+                .map(|(key, count)| format!("{key} = {count}\n")),
+        );
         text
     }
 }

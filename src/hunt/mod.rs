@@ -1,11 +1,13 @@
-//! The decisions of `chaos hunt`: which faults to try, what a trial shows, and how a symptom becomes a finding. Pure.
+//! The decisions of `chaos hunt`: which faults to try, what a trial shows, and how a symptom
+//! becomes a finding. Pure.
 //!
 //! ```text
 //! clean run -> catalog -> search trials -> suspect: isolate, confirm -> summary
 //!                 ^------ requests seen in each recovery
 //! ```
 //!
-//! A trial is an ordinary run of a generated plan. `run::hunt` runs them, and `report::hunt` formats the summary.
+//! A trial is an ordinary run of a generated plan. `run::hunt` runs them, and `report::hunt`
+//! formats the summary.
 
 mod catalog;
 mod evidence;

@@ -18,7 +18,8 @@ use crate::masking::Masked;
 use crate::ordering::{CollectTree, Order, Tree};
 use crate::record::apps::{Exit, Point, StallKind};
 
-/// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
+/// In the order in which one explains another. The names are an interface: `hunt.json` holds them
+/// in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SymptomKind {
@@ -36,14 +37,25 @@ pub(crate) enum SymptomKind {
 }
 
 impl SymptomKind {
-    /// The application may only be slow, so the symptom counts only after the full wait of an ordinary run.
+    /// The application may only be slow, so the symptom counts only after the full wait of an
+    /// ordinary run.
     pub(super) fn needs_full_wait(self) -> bool {
-        matches!(self, Self::Hang | Self::FailedSends | Self::RequestLoop | Self::BrokenGuarantee | Self::CheckFailed)
+        matches!(
+            self,
+            Self::Hang
+                | Self::FailedSends
+                | Self::RequestLoop
+                | Self::BrokenGuarantee
+                | Self::CheckFailed
+        )
     }
 
     /// A busy machine cannot cause it.
     pub(super) fn is_damage(self) -> bool {
-        matches!(self, Self::CrashLoop | Self::Crash | Self::Loss | Self::Skipped)
+        matches!(
+            self,
+            Self::CrashLoop | Self::Crash | Self::Loss | Self::Skipped
+        )
     }
 
     /// What a correct client may do after an error that is fatal by design.
@@ -76,11 +88,13 @@ pub(super) enum Nature {
     Unknown,
     /// A crash that no program intends, such as a null pointer.
     RuntimeError,
-    /// The coordinator still held the former member with its `group.instance.id`. Clients treat that as fatal.
+    /// The coordinator still held the former member with its `group.instance.id`. Clients treat
+    /// that as fatal.
     InstanceIdRefused,
     /// It only burdens the brokers, and many faults show it.
     Load,
-    /// The proxy has rejected a request that the clean run did not have, and that a broker may have served.
+    /// The proxy has rejected a request that the clean run did not have, and that a broker may have
+    /// served.
     RejectedByProxy,
 }
 
@@ -100,28 +114,50 @@ const SEGMENTATION_FAULT: i64 = 139;
 
 impl Symptom {
     pub(super) fn new(kind: SymptomKind, title: &str, detail: String, at_ms: Option<i64>) -> Self {
-        Self { kind, title: title.to_owned(), detail, at_ms, nature: Nature::Unknown, failed_api: None }
+        Self {
+            kind,
+            title: title.to_owned(),
+            detail,
+            at_ms,
+            nature: Nature::Unknown,
+            failed_api: None,
+        }
     }
 
     /// Whether the two have one cause, even if their faults differ.
     pub(super) fn repeats(&self, other: &Self) -> bool {
-        (&self.title, self.nature, &self.failed_api) == (&other.title, other.nature, &other.failed_api)
+        (&self.title, self.nature, &self.failed_api)
+            == (&other.title, other.nature, &other.failed_api)
             && (self.nature == Nature::Load || self.failed_api.is_some())
     }
 
     fn with_exit(self, app: &App, exit: &Exit) -> Self {
         let mut lines = exit.last_output.iter().chain(&exit.logged_error);
-        let is_unintended =
-            exit.code == Some(SEGMENTATION_FAULT) || lines.any(|line| RUNTIME_ERRORS.iter().any(|words| line.contains(words)));
-        let since_ms = app.trace.firings.iter().map(|firing| firing.at_ms).rfind(|ms| Some(*ms) <= self.at_ms).unwrap_or(i64::MAX);
+        let is_unintended = exit.code == Some(SEGMENTATION_FAULT)
+            || lines.any(|line| RUNTIME_ERRORS.iter().any(|words| line.contains(words)));
+        let since_ms = app
+            .trace
+            .firings
+            .iter()
+            .map(|firing| firing.at_ms)
+            .rfind(|ms| Some(*ms) <= self.at_ms)
+            .unwrap_or(i64::MAX);
         let failed = app.trace.exchanges.iter().rfind(|exchange| {
             exchange.what.error.is_some()
                 && exchange.what.instance == exit.instance
                 && since_ms <= exchange.at_ms
                 && Some(exchange.at_ms) <= self.at_ms
         });
-        let nature = if is_unintended { Nature::RuntimeError } else { self.nature };
-        Self { nature, failed_api: failed.map(|one| one.what.api.clone()), ..self }
+        let nature = if is_unintended {
+            Nature::RuntimeError
+        } else {
+            self.nature
+        };
+        Self {
+            nature,
+            failed_api: failed.map(|one| one.what.api.clone()),
+            ..self
+        }
     }
 }
 
@@ -161,20 +197,43 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
-    /// the plan writes to, without it.
-    pub(crate) fn of(trial: &Trial, findings: &Findings, log: &Masked, namespace: &str, fed: &[&str]) -> Self {
-        let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
-        let mut reasons: Vec<(Class, String)> = classes(&findings.reason_codes).into_iter().zip(texts).collect();
+    /// `log` is the application's output. `namespace` is removed from the names of topics and
+    /// groups. `fed` are the topics that the plan writes to, without it.
+    pub(crate) fn of(
+        trial: &Trial,
+        findings: &Findings,
+        log: &Masked,
+        namespace: &str,
+        fed: &[&str],
+    ) -> Self {
+        let texts = findings
+            .reasons
+            .iter()
+            .map(|text| text.replace(namespace, ""));
+        let mut reasons: Vec<(Class, String)> = classes(&findings.reason_codes)
+            .into_iter()
+            .zip(texts)
+            .collect();
         // A hunt measures no latency, and says what it could not cover.
-        let relevant = reasons.iter().filter(|(class, _)| !matches!(class, Class::GeneratorLate | Class::NotCovered));
+        let relevant = reasons
+            .iter()
+            .filter(|(class, _)| !matches!(class, Class::GeneratorLate | Class::NotCovered));
         let problems = relevant.map(|(_, text)| text.clone()).collect();
         let is_failure = matches!(findings.verdict, Verdict::Fail | Verdict::Hang);
         let Some(app) = findings.apps.iter().find(|app| app.is_process()) else {
-            return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
+            return Self {
+                inconclusive: Some("the application did not start".to_owned()),
+                problems,
+                is_failure,
+                ..Self::default()
+            };
         };
         // The producer that feeds the application can hang or fail too.
-        let app_classes = app.work.as_ref().map(|work| classes(&work.reason_codes)).unwrap_or_default();
+        let app_classes = app
+            .work
+            .as_ref()
+            .map(|work| classes(&work.reason_codes))
+            .unwrap_or_default();
         for (class, _) in &mut reasons {
             if matches!(class, Class::Hang | Class::NotWritten) && !app_classes.contains(class) {
                 *class = Class::Unreliable;
@@ -185,9 +244,15 @@ impl Outcome {
             symptom.detail = symptom.detail.replace(namespace, "");
         }
         let has_failed_action = app.rules.iter().any(|rule| rule.failure.is_some());
-        // Without a fault, an application that does no work is a problem to report, and another attempt would not help.
+        // Without a fault, an application that does no work is a problem to report, and another
+        // attempt would not help.
         reasons.retain(|(class, _)| trial.purpose != Purpose::Clean || *class != Class::NotTested);
-        let inconclusive = remove_unproven(&mut symptoms, &reasons, has_failed_action, app.had_overloaded_machine);
+        let inconclusive = remove_unproven(
+            &mut symptoms,
+            &reasons,
+            has_failed_action,
+            app.had_overloaded_machine,
+        );
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
@@ -196,9 +261,18 @@ impl Outcome {
             symptoms,
             is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
             recoveries_ms: app.trace.recoveries_ms.clone(),
-            points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
+            points: app
+                .trace
+                .points
+                .iter()
+                .filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone())))
+                .collect(),
             inconclusive,
-            waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
+            waited: Duration::from_millis(
+                app.work
+                    .as_ref()
+                    .map_or(0, |work| work.grace_ms.unsigned_abs()),
+            ),
             problems,
             is_failure,
             profile: profile(app, findings, namespace, fed),
@@ -209,14 +283,27 @@ impl Outcome {
 
     /// The time from a firing until the application worked again.
     pub(super) fn recovery_after(&self, fired_ms: i64) -> Option<Duration> {
-        self.recoveries_ms.iter().find(|at_ms| **at_ms >= fired_ms).map(|at_ms| Duration::from_millis(at_ms.abs_diff(fired_ms)))
+        self.recoveries_ms
+            .iter()
+            .find(|at_ms| **at_ms >= fired_ms)
+            .map(|at_ms| Duration::from_millis(at_ms.abs_diff(fired_ms)))
     }
 
-    /// Marks the symptoms that the proxy may have caused, such as by rejecting the old API versions that a client has fallen back to.
+    /// Marks the symptoms that the proxy may have caused, such as by rejecting the old API versions
+    /// that a client has fallen back to.
     pub(super) fn compared_with(&self, clean: Option<&Profile>) -> Self {
         let mut outcome = self.clone();
-        if clean.is_some_and(|clean| self.profile.protocol_errors.iter().any(|error| !clean.protocol_errors.contains(error))) {
-            for symptom in outcome.symptoms.iter_mut().filter(|symptom| symptom.nature != Nature::RuntimeError) {
+        if clean.is_some_and(|clean| {
+            self.profile
+                .protocol_errors
+                .iter()
+                .any(|error| !clean.protocol_errors.contains(error))
+        }) {
+            for symptom in outcome
+                .symptoms
+                .iter_mut()
+                .filter(|symptom| symptom.nature != Nature::RuntimeError)
+            {
                 if symptom.kind.is_stopping() || !symptom.kind.is_damage() {
                     symptom.nature = Nature::RejectedByProxy;
                 }
@@ -230,14 +317,26 @@ impl Outcome {
     }
 }
 
-/// Removes the symptoms that the trial does not prove. If none remains, returns the reason to doubt that the application is healthy.
-fn remove_unproven(symptoms: &mut Vec<Symptom>, reasons: &[(Class, String)], has_failed_action: bool, is_starved: bool) -> Option<String> {
-    let first = |is_wanted: &dyn Fn(Class) -> bool| reasons.iter().find(|(class, _)| is_wanted(*class)).map(|(_, text)| text.clone());
+/// Removes the symptoms that the trial does not prove. If none remains, returns the reason to doubt
+/// that the application is healthy.
+fn remove_unproven(
+    symptoms: &mut Vec<Symptom>,
+    reasons: &[(Class, String)],
+    has_failed_action: bool,
+    is_starved: bool,
+) -> Option<String> {
+    let first = |is_wanted: &dyn Fn(Class) -> bool| {
+        reasons
+            .iter()
+            .find(|(class, _)| is_wanted(*class))
+            .map(|(_, text)| text.clone())
+    };
     if let Some(interrupted) = first(&|class| class == Class::Interrupted) {
         return Some(interrupted);
     }
     // An action that failed may have left a broker down, as an unplanned fault does.
-    let invalid = first(&|class| class.invalidates() || (has_failed_action && class == Class::NotInjected));
+    let invalid =
+        first(&|class| class.invalidates() || (has_failed_action && class == Class::NotInjected));
     if invalid.is_some() {
         symptoms.retain(|symptom| symptom.kind != SymptomKind::Hang);
     }
@@ -249,13 +348,25 @@ fn remove_unproven(symptoms: &mut Vec<Symptom>, reasons: &[(Class, String)], has
     }
     invalid
         .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
-        .or_else(|| first(&|class| matches!(class, Class::Unreliable | Class::NotTested | Class::NotInjected | Class::NotMeasured)))
+        .or_else(|| {
+            first(&|class| {
+                matches!(
+                    class,
+                    Class::Unreliable | Class::NotTested | Class::NotInjected | Class::NotMeasured
+                )
+            })
+        })
 }
 
 fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
     let mut all = Vec::new();
     for (position, TrialFault { entry, fault }) in trial.parts.iter().enumerate() {
-        let firings = |at| app.trace.firings.iter().filter(move |firing| firing.what.rule == rule_name(position, at));
+        let firings = |at| {
+            app.trace
+                .firings
+                .iter()
+                .filter(move |firing| firing.what.rule == rule_name(position, at))
+        };
         let has_fired = |at: &usize| match fault.0[*at] {
             Injection::Request(_) => firings(*at).next().is_some(),
             Injection::Broker { .. } | Injection::Steps { .. } => true,
@@ -265,11 +376,18 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
         let count = (0..fault.0.len()).take_while(has_fired).count();
         if count > 0 {
             all.push(Fired {
-                part: TrialFault { entry: *entry, fault: HuntFault(fault.0[..count].to_vec()) },
+                part: TrialFault {
+                    entry: *entry,
+                    fault: HuntFault(fault.0[..count].to_vec()),
+                },
                 is_complete: count == fault.0.len(),
                 times: firings(0).count() as u64,
                 first_ms: firings(0).next().map_or(0, |firing| firing.at_ms),
-                last_ms: (0..count).flat_map(firings).map(|firing| firing.at_ms).max().unwrap_or(0),
+                last_ms: (0..count)
+                    .flat_map(firings)
+                    .map(|firing| firing.at_ms)
+                    .max()
+                    .unwrap_or(0),
             });
         }
     }
@@ -284,52 +402,125 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     let never_retries = app.bugs.iter().any(|bug| bug.bug == BugKind::NoRetry);
     for (class, text) in reasons {
         let (kind, title) = match class {
-            Class::Damage(Damage::Crash) if app.is_in_crash_loop() => (SymptomKind::CrashLoop, "keeps crashing"),
+            Class::Damage(Damage::Crash) if app.is_in_crash_loop() => {
+                (SymptomKind::CrashLoop, "keeps crashing")
+            }
             Class::Damage(Damage::Crash) => (SymptomKind::Crash, "crashes"),
-            Class::Damage(Damage::Exit) => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
+            Class::Damage(Damage::Exit) => (
+                SymptomKind::Crash,
+                "exits with code 0 and leaves its work undone",
+            ),
             Class::Hang if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
             Class::Damage(Damage::Lost) => (SymptomKind::Loss, "loses acknowledged records"),
             Class::Damage(Damage::Skipped) => (SymptomKind::Skipped, "skips records"),
-            Class::Damage(Damage::BrokenFlow) => (SymptomKind::BrokenGuarantee, "breaks the guarantee of a flow"),
+            Class::Damage(Damage::BrokenFlow) => (
+                SymptomKind::BrokenGuarantee,
+                "breaks the guarantee of a flow",
+            ),
             Class::Damage(Damage::FailedCheck) => (SymptomKind::CheckFailed, "fails a check"),
-            Class::NotWritten if !never_retries => (SymptomKind::FailedSends, "fails to write records"),
+            Class::NotWritten if !never_retries => {
+                (SymptomKind::FailedSends, "fails to write records")
+            }
             _ => continue,
         };
-        let exit = if kind == SymptomKind::Crash { app.exits.iter().find(|exit| !exit.what.exit.is_planned) } else { None };
+        let exit = if kind == SymptomKind::Crash {
+            app.exits.iter().find(|exit| !exit.what.exit.is_planned)
+        } else {
+            None
+        };
         let at_ms = match kind {
             SymptomKind::Skipped => app.skips.iter().map(|skip| skip.at_ms).min(),
-            SymptomKind::FailedSends => app.rejected_records.iter().map(|rejected| rejected.first_ms).min(),
+            SymptomKind::FailedSends => app
+                .rejected_records
+                .iter()
+                .map(|rejected| rejected.first_ms)
+                .min(),
             _ => exit.map(|exit| exit.at_ms),
         };
         let found = symptom(kind, title, text.clone(), at_ms);
-        all.push(if let Some(exit) = exit { found.with_exit(app, &exit.what.exit) } else { found });
+        all.push(if let Some(exit) = exit {
+            found.with_exit(app, &exit.what.exit)
+        } else {
+            found
+        });
     }
-    all.extend(
-        app.stalls().iter().map(|stall| symptom(SymptomKind::Hang, stall_title(stall, app), stall.describe(app), Some(stall.start_ms))),
-    );
-    for Bug { bug, at_ms, evidence } in &app.bugs {
+    all.extend(app.stalls().iter().map(|stall| {
+        symptom(
+            SymptomKind::Hang,
+            stall_title(stall, app),
+            stall.describe(app),
+            Some(stall.start_ms),
+        )
+    }));
+    for Bug {
+        bug,
+        at_ms,
+        evidence,
+    } in &app.bugs
+    {
         let (kind, title) = match bug {
             BugKind::OffsetJump => (SymptomKind::Skipped, "skips records"),
             BugKind::NoRetry => (SymptomKind::FailedSends, "drops records without a retry"),
-            BugKind::FetchAfterCommit => (SymptomKind::Repeated, "gets records twice in a clean rebalance"),
+            BugKind::FetchAfterCommit => (
+                SymptomKind::Repeated,
+                "gets records twice in a clean rebalance",
+            ),
             BugKind::CommitRewind => (SymptomKind::Repeated, "moves its committed offset back"),
-            BugKind::RequestLoop => (SymptomKind::RequestLoop, "repeats a request without progress"),
-            BugKind::MetadataStorm | BugKind::EndlessRefresh => (SymptomKind::RequestLoop, "floods the brokers with Metadata requests"),
-            BugKind::NoReconnectBackoff => (SymptomKind::RequestLoop, "reconnects without a backoff"),
-            BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (SymptomKind::ClientBug, "does not follow the cluster"),
+            BugKind::RequestLoop => (
+                SymptomKind::RequestLoop,
+                "repeats a request without progress",
+            ),
+            BugKind::MetadataStorm | BugKind::EndlessRefresh => (
+                SymptomKind::RequestLoop,
+                "floods the brokers with Metadata requests",
+            ),
+            BugKind::NoReconnectBackoff => {
+                (SymptomKind::RequestLoop, "reconnects without a backoff")
+            }
+            BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => {
+                (SymptomKind::ClientBug, "does not follow the cluster")
+            }
             BugKind::RebalanceLoop => (SymptomKind::ClientBug, "keeps its group rebalancing"),
-            BugKind::NoExit => (SymptomKind::ClientBug, "does not exit after its stop signal"),
-            BugKind::NoRetryBackoff => (SymptomKind::ClientBug, "uses up its retries without a backoff"),
+            BugKind::NoExit => (
+                SymptomKind::ClientBug,
+                "does not exit after its stop signal",
+            ),
+            BugKind::NoRetryBackoff => (
+                SymptomKind::ClientBug,
+                "uses up its retries without a backoff",
+            ),
             BugKind::Leak => (SymptomKind::ClientBug, "leaks"),
             BugKind::Spin => (SymptomKind::ClientBug, "keeps a CPU busy without progress"),
-            BugKind::EvictionLoop => (SymptomKind::ClientBug, "keeps losing its place in the group"),
+            BugKind::EvictionLoop => (
+                SymptomKind::ClientBug,
+                "keeps losing its place in the group",
+            ),
         };
         // These times are rounded down to a second.
-        let found = symptom(kind, title, evidence.trim_end_matches('.').to_owned(), Some(at_ms + 999));
-        let is_load = matches!(bug, BugKind::MetadataStorm | BugKind::EndlessRefresh | BugKind::NoReconnectBackoff);
-        all.push(if is_load { Symptom { nature: Nature::Load, ..found } } else { found });
+        let found = symptom(
+            kind,
+            title,
+            evidence.trim_end_matches('.').to_owned(),
+            Some(at_ms + 999),
+        );
+        let is_load = matches!(
+            bug,
+            BugKind::MetadataStorm | BugKind::EndlessRefresh | BugKind::NoReconnectBackoff
+        );
+        all.push(if is_load {
+            Symptom {
+                nature: Nature::Load,
+                ..found
+            }
+        } else {
+            found
+        });
     }
-    if app.counts.errors.contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID") {
+    if app
+        .counts
+        .errors
+        .contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID")
+    {
         for one in all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang) {
             one.nature = Nature::InstanceIdRefused;
         }
@@ -340,11 +531,15 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
 
 fn stall_title(stall: &AppHang, app: &App) -> &'static str {
     match stall.symptom {
-        StallKind::NeverFetched | StallKind::FetchesNothing | StallKind::FetchesStopped => "stops reading",
+        StallKind::NeverFetched | StallKind::FetchesNothing | StallKind::FetchesStopped => {
+            "stops reading"
+        }
         StallKind::CommitsStopped => "stops committing",
         StallKind::InTransaction => "stops committing its transactions",
         // Any request can be the one without a response.
-        StallKind::Unacknowledged if !app.counts.requests.contains_key("Produce") => "stops working",
+        StallKind::Unacknowledged if !app.counts.requests.contains_key("Produce") => {
+            "stops working"
+        }
         StallKind::Unacknowledged | StallKind::CannotWrite | StallKind::Silent => "stops writing",
         StallKind::NotResumed => "stops working",
     }
@@ -355,29 +550,63 @@ fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
     if app.exits.iter().any(|exit| !exit.what.exit.is_planned) {
         return FirstWork::Never;
     }
-    let is_fed = |topic: &TopicName| topic.as_str().strip_prefix(namespace).is_some_and(|topic| fed.contains(&topic));
-    let Some(first_record) = app.first_record_second().filter(|_| fed.is_empty() || app.inputs.iter().any(is_fed)) else {
+    let is_fed = |topic: &TopicName| {
+        topic
+            .as_str()
+            .strip_prefix(namespace)
+            .is_some_and(|topic| fed.contains(&topic))
+    };
+    let Some(first_record) = app
+        .first_record_second()
+        .filter(|_| fed.is_empty() || app.inputs.iter().any(is_fed))
+    else {
         return FirstWork::NotYet;
     };
-    let of_input = app.offsets.iter().filter(|(partition, _)| is_fed(&partition.topic)).flat_map(|(_, samples)| samples);
-    let first_read = of_input.filter(|sample| sample.position.is_some()).map(|sample| sample.at_ms.div_euclid(1_000)).min();
+    let of_input = app
+        .offsets
+        .iter()
+        .filter(|(partition, _)| is_fed(&partition.topic))
+        .flat_map(|(_, samples)| samples);
+    let first_read = of_input
+        .filter(|sample| sample.position.is_some())
+        .map(|sample| sample.at_ms.div_euclid(1_000))
+        .min();
     let began = app.seconds.first().map_or(0, |one| one.second);
-    FirstWork::After(first_read.unwrap_or(first_record).max(first_record).abs_diff(began))
+    FirstWork::After(
+        first_read
+            .unwrap_or(first_record)
+            .max(first_record)
+            .abs_diff(began),
+    )
 }
 
 fn profile(app: &App, findings: &Findings, namespace: &str, fed: &[&str]) -> Profile {
     let first = app.seconds.first().map_or(0, |one| one.second);
     let interval = |api: &String| {
-        let seconds: Vec<i64> =
-            app.seconds.iter().filter(|second| second.counts.requests.contains_key(api)).map(|second| second.second).collect();
+        let seconds: Vec<i64> = app
+            .seconds
+            .iter()
+            .filter(|second| second.counts.requests.contains_key(api))
+            .map(|second| second.second)
+            .collect();
         // The first gap can span the start-up.
         let gaps = Vec::from_iter(seconds.windows(2).map(|pair| pair[1].abs_diff(pair[0])));
         let usual = gaps.iter().skip(usize::from(gaps.len() > 1)).max().copied();
-        (api.clone(), usual.or(seconds.first().map(|only| only.abs_diff(first))).unwrap_or(0).max(1))
+        (
+            api.clone(),
+            usual
+                .or(seconds.first().map(|only| only.abs_diff(first)))
+                .unwrap_or(0)
+                .max(1),
+        )
     };
     let intervals = app.counts.requests.keys().map(interval).collect_tree();
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
-    let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
+    let inputs = app
+        .inputs
+        .iter()
+        .filter_map(|topic| topic.as_str().strip_prefix(namespace))
+        .filter(|topic| fed.contains(topic));
     let has_flow = !findings.flows.is_empty() || !findings.commands.is_empty();
     let samples = app.processes.samples.values().flatten();
     let blind_spots = [
@@ -385,24 +614,48 @@ fn profile(app: &App, findings: &Findings, namespace: &str, fed: &[&str]) -> Pro
             app.reads() && !has_flow && !app.is_verifiable(),
             "whether each fetched record was processed, or processed twice; add --flow or --check",
         ),
-        (app.writes() && !has_flow && !app.is_verifiable(), "sends that fail before they reach the wire, or after an unknown outcome"),
-        (app.writes_without_acks(), "the loss of records that are sent with acks=0"),
+        (
+            app.writes() && !has_flow && !app.is_verifiable(),
+            "sends that fail before they reach the wire, or after an unknown outcome",
+        ),
+        (
+            app.writes_without_acks(),
+            "the loss of records that are sent with acks=0",
+        ),
     ];
-    let not_lost = app.trace.points.iter().filter(|point| outwaits_trial(point)).filter_map(|point| {
-        Some(format!("a lost {} request, for whose response it would wait {} s", point.api, point.timeout_ms? / 1_000))
-    });
+    let not_lost = app
+        .trace
+        .points
+        .iter()
+        .filter(|point| outwaits_trial(point))
+        .filter_map(|point| {
+            Some(format!(
+                "a lost {} request, for whose response it would wait {} s",
+                point.api,
+                point.timeout_ms? / 1_000
+            ))
+        });
     Profile {
         points: app.trace.points.clone(),
         intervals,
         protocol_errors: app.protocol_errors.clone(),
-        start_seconds: app.first_record_second().map_or(0, |second| second.abs_diff(first)),
+        start_seconds: app
+            .first_record_second()
+            .map_or(0, |second| second.abs_diff(first)),
         is_member: group.is_some_and(|group| group.protocol.is_some()),
         uses_group: group.is_some_and(|group| group.id.is_some()),
         uses_transactions: app.counts.requests.contains_key("EndTxn"),
-        partition: app.topics.iter().find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
+        partition: app
+            .topics
+            .iter()
+            .find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
         inputs: inputs.map(str::to_owned).collect(),
         has_flow,
-        seems_stateless: samples.map(|sample| sample.used.has_outside_state).max().flatten() == Some(false),
+        seems_stateless: samples
+            .map(|sample| sample.used.has_outside_state)
+            .max()
+            .flatten()
+            == Some(false),
         blind_spots: blind_spots
             .into_iter()
             .filter(|(applies, _)| *applies)
@@ -421,8 +674,16 @@ mod tests {
     fn judged(kinds: &[SymptomKind], code: &str, is_starved: bool) -> (Vec<SymptomKind>, bool) {
         let symptom = |kind: &SymptomKind| Symptom::new(*kind, "", String::new(), None);
         let mut symptoms = kinds.iter().map(symptom).collect();
-        let inconclusive = remove_unproven(&mut symptoms, &[(Class::of(code), code.to_owned())], code == "rule_failed", is_starved);
-        (symptoms.iter().map(|symptom| symptom.kind).collect(), inconclusive.is_some())
+        let inconclusive = remove_unproven(
+            &mut symptoms,
+            &[(Class::of(code), code.to_owned())],
+            code == "rule_failed",
+            is_starved,
+        );
+        (
+            symptoms.iter().map(|symptom| symptom.kind).collect(),
+            inconclusive.is_some(),
+        )
     }
 
     #[test]
@@ -433,17 +694,34 @@ mod tests {
             ("not_audited", None),
         ] {
             let found = symptoms(&App::default(), &[(Class::of(code), code.to_owned())]);
-            assert_eq!(found.first().map(|symptom| symptom.kind), expected, "{code}");
+            assert_eq!(
+                found.first().map(|symptom| symptom.kind),
+                expected,
+                "{code}"
+            );
         }
     }
 
     #[test]
     fn damage_counts_in_an_invalid_trial_and_a_hang_does_not() {
-        for code in ["events_lost", "outcomes_missing", "unplanned_fault", "plan_unreadable", "rule_failed"] {
-            assert_eq!(judged(&[Hang, Loss, BrokenGuarantee], code, false), (vec![Loss, BrokenGuarantee], false), "{code}");
+        for code in [
+            "events_lost",
+            "outcomes_missing",
+            "unplanned_fault",
+            "plan_unreadable",
+            "rule_failed",
+        ] {
+            assert_eq!(
+                judged(&[Hang, Loss, BrokenGuarantee], code, false),
+                (vec![Loss, BrokenGuarantee], false),
+                "{code}"
+            );
             assert_eq!(judged(&[Hang], code, false), (vec![], true), "{code}");
         }
-        assert_eq!(judged(&[Hang, Loss, BrokenGuarantee], "generator_stalled", true), (vec![Loss], false));
+        assert_eq!(
+            judged(&[Hang, Loss, BrokenGuarantee], "generator_stalled", true),
+            (vec![Loss], false)
+        );
         assert_eq!(judged(&[Hang], "generator_stalled", true), (vec![], true));
         assert!(judged(&[Loss], "interrupted", false).1);
     }

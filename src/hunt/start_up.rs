@@ -33,7 +33,8 @@ pub(super) struct StartUp {
 }
 
 impl StartUp {
-    /// Learns from a clean run. Returns whether to repeat it: the start took more than half of it, and the hunt has the time.
+    /// Learns from a clean run. Returns whether to repeat it: the start took more than half of it,
+    /// and the hunt has the time.
     pub(super) fn needs_repeat(&mut self, first_work: FirstWork) -> bool {
         let needed = match first_work {
             FirstWork::After(seconds) if self.seconds > 0 || seconds > CLEAN_SECONDS / 2 => seconds,

@@ -59,13 +59,21 @@ impl StepFault {
 
     /// It can use up the retries of a correct client.
     pub(super) fn duration(&self) -> bool {
-        matches!(self, Self::RepeatedOutage | Self::DnsMove | Self::DnsFailure | Self::DnsDeadFirst | Self::AuthFailure)
+        matches!(
+            self,
+            Self::RepeatedOutage
+                | Self::DnsMove
+                | Self::DnsFailure
+                | Self::DnsDeadFirst
+                | Self::AuthFailure
+        )
     }
 
     /// The seconds before the steps, of the steps, and after them.
     pub(super) fn seconds(&self) -> [u64; 3] {
         match self {
-            // A consumer has seconds to notice the new topic, before that grows past its old position.
+            // A consumer has seconds to notice the new topic, before that grows past its old
+            // position.
             Self::RecreateTopic(_) => [6, 1, 10],
             Self::Retention(_) => [2, 4, 4],
             // The check for leaks compares with the time before the first outage.
@@ -80,12 +88,20 @@ impl StepFault {
     }
 
     pub(super) fn tables(&self) -> String {
-        let protocol = |fault: &str, keys: &str| vec![(0, format!(r#"protocol = {{ fault = "{fault}"{keys} }}"#))];
+        let protocol = |fault: &str, keys: &str| {
+            vec![(0, format!(r#"protocol = {{ fault = "{fault}"{keys} }}"#))]
+        };
         let steps = match self {
-            Self::RecreateTopic(topic) => vec![(0, format!("recreate-topic = {{ topic = {} }}", quoted(topic)))],
+            Self::RecreateTopic(topic) => vec![(
+                0,
+                format!("recreate-topic = {{ topic = {} }}", quoted(topic)),
+            )],
             Self::Retention(topic) => vec![
                 (0, r#"pause = { member = "app/0" }"#.to_owned()),
-                (2, format!("delete-records = {{ topic = {} }}", quoted(topic))),
+                (
+                    2,
+                    format!("delete-records = {{ topic = {} }}", quoted(topic)),
+                ),
                 (4, r#"unpause = { member = "app/0" }"#.to_owned()),
             ],
             Self::RepeatedOutage => {
@@ -98,16 +114,26 @@ impl StepFault {
             Self::DnsDeadFirst => protocol("dns-dead-first", r#", for = "4s""#),
             Self::AuthFailure => protocol("auth-failure", r#", for = "4s""#),
             Self::NewCertificate => protocol("new-certificate", ""),
-            Self::SlowBroker(api) => protocol("delay", &format!(r#", api = "{api}", delay = "1s", for = "6s""#)),
+            Self::SlowBroker(api) => protocol(
+                "delay",
+                &format!(r#", api = "{api}", delay = "1s", for = "6s""#),
+            ),
             Self::SlowJoin => vec![
                 (0, r#"scale = { group = "app", to = 2 }"#.to_owned()),
-                (0, r#"protocol = { fault = "delay", api = "FindCoordinator", delay = "300ms" }"#.to_owned()),
+                (
+                    0,
+                    r#"protocol = { fault = "delay", api = "FindCoordinator", delay = "300ms" }"#
+                        .to_owned(),
+                ),
                 (24, r#"scale = { group = "app", to = 1 }"#.to_owned()),
             ],
             // It is a setting of the application's proxy.
             Self::SessionExpiry => Vec::new(),
         };
-        steps.iter().map(|(second, action)| step_table(*second, action)).collect()
+        steps
+            .iter()
+            .map(|(second, action)| step_table(*second, action))
+            .collect()
     }
 }
 

@@ -30,7 +30,8 @@ pub(crate) struct Summary {
     pub(crate) trials: u32,
     pub(crate) faults_tried: usize,
     pub(crate) faults_not_tried: usize,
-    /// Those of the faults not tried that more time would try. The others never fired, or a finding or a note explains them.
+    /// Those of the faults not tried that more time would try. The others never fired, or a finding
+    /// or a note explains them.
     pub(crate) faults_left: usize,
     /// An estimate. The list grows while pairs are found.
     pub(crate) time_left_ms: Option<u64>,
@@ -87,7 +88,8 @@ pub(crate) enum FaultResult {
     NotTried,
 }
 
-/// One fault. Of a pair, `api`, `phase` and `fault` are those of the second, but an outage gives its `api`.
+/// One fault. Of a pair, `api`, `phase` and `fault` are those of the second, but an outage gives
+/// its `api`.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct FaultCoverage {
     pub(crate) api: String,
@@ -116,8 +118,14 @@ impl Suspect {
         if self.best.len() <= NAMED_MAX {
             return joined(all(), "; ");
         }
-        let likeliest = all().find(|fault| Some(*fault) == self.culprit.as_ref()).map(|fault| format!(", most likely when {fault}"));
-        format!("{} faults in one trial{}", self.best.len(), likeliest.unwrap_or_default())
+        let likeliest = all()
+            .find(|fault| Some(*fault) == self.culprit.as_ref())
+            .map(|fault| format!(", most likely when {fault}"));
+        format!(
+            "{} faults in one trial{}",
+            self.best.len(),
+            likeliest.unwrap_or_default()
+        )
     }
 }
 
@@ -126,22 +134,34 @@ impl Summary {
     pub(crate) fn require_complete(&mut self) {
         if self.verdict == Verdict::Pass && self.faults_left > 0 {
             self.verdict = Verdict::Unknown;
-            self.reasons.push("the list of faults is not complete; continue with --resume, or use --until-complete".to_owned());
+            self.reasons.push(
+                "the list of faults is not complete; continue with --resume, or use \
+                 --until-complete"
+                    .to_owned(),
+            );
         }
     }
 }
 
 impl Search {
     pub(crate) fn faults_tried(&self) -> usize {
-        (0..self.entries.len()).filter(|entry| self.result_of_entry(*entry) <= FaultResult::Held).count()
+        (0..self.entries.len())
+            .filter(|entry| self.result_of_entry(*entry) <= FaultResult::Held)
+            .count()
     }
 
     pub(crate) fn faults_left(&self) -> usize {
         let awaits_isolation = |position: usize| {
-            matches!(self.entries[position].status, Status::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating)
-                && self.result_of_entry(position) == FaultResult::NotTried
+            matches!(
+                self.entries[position].status,
+                Status::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating
+            ) && self.result_of_entry(position) == FaultResult::NotTried
         };
-        (0..self.entries.len()).filter(|position| self.is_left(&self.entries[*position]) || awaits_isolation(*position)).count()
+        (0..self.entries.len())
+            .filter(|position| {
+                self.is_left(&self.entries[*position]) || awaits_isolation(*position)
+            })
+            .count()
     }
 
     pub(crate) fn findings(&self) -> usize {
@@ -150,21 +170,36 @@ impl Search {
 
     /// The positions of the suspects with this result, except those that are merged with another.
     fn suspects_with(&self, result: FaultResult) -> impl Iterator<Item = usize> {
-        (0..self.suspects.len()).filter(move |at| self.finding_of(&self.suspects[*at]).is_none() && self.result_of(*at) == result)
+        (0..self.suspects.len()).filter(move |at| {
+            self.finding_of(&self.suspects[*at]).is_none() && self.result_of(*at) == result
+        })
     }
 
     pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
         let listed = |name: &str, result| {
-            Vec::from_iter(self.suspects_with(result).zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
+            Vec::from_iter(
+                self.suspects_with(result)
+                    .zip(1..)
+                    .map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))),
+            )
         };
         let findings = listed("finding", FaultResult::Broke);
         let unconfirmed = listed("unconfirmed", FaultResult::Unconfirmed);
-        let coverage: Vec<FaultCoverage> = (0..self.entries.len()).map(|entry| self.coverage_of(entry)).collect();
+        let coverage: Vec<FaultCoverage> = (0..self.entries.len())
+            .map(|entry| self.coverage_of(entry))
+            .collect();
         let faults_tried = self.faults_tried();
         let (mut reasons, is_failure) = self.obstacle.clone().unwrap_or_default();
-        let failed_controls = self.controls.iter().filter(|symptoms| !symptoms.is_empty()).count();
+        let failed_controls = self
+            .controls
+            .iter()
+            .filter(|symptoms| !symptoms.is_empty())
+            .count();
         if failed_controls > 0 {
-            reasons.push(format!("the application failed in {failed_controls} of {} runs without a fault", self.controls.len()));
+            reasons.push(format!(
+                "the application failed in {failed_controls} of {} runs without a fault",
+                self.controls.len()
+            ));
         }
         if reasons.is_empty() && faults_tried == 0 && !is_interrupted {
             reasons.push("no fault was tried; allow more time with --for".to_owned());
@@ -178,7 +213,9 @@ impl Search {
             _ => Verdict::Fail,
         };
         if verdict == Verdict::Unknown && !unconfirmed.is_empty() {
-            reasons.push("a symptom is unconfirmed; run its plan, or continue with --resume".to_owned());
+            reasons.push(
+                "a symptom is unconfirmed; run its plan, or continue with --resume".to_owned(),
+            );
         }
         Summary {
             format: FORMAT,
@@ -195,49 +232,81 @@ impl Search {
             unconfirmed,
             remarks: self.notes(),
             warnings: self.warnings.iter().cloned().collect(),
-            not_judged: self.profile.iter().flat_map(|profile| profile.blind_spots.clone()).collect(),
+            not_judged: self
+                .profile
+                .iter()
+                .flat_map(|profile| profile.blind_spots.clone())
+                .collect(),
             coverage,
             fails_without_fault: is_failure || failed_controls > 0,
         }
     }
 
-    /// The suspect under which this one is reported. A stop is not by design if a finding, confirmed or not, has the same cause.
+    /// The suspect under which this one is reported. A stop is not by design if a finding,
+    /// confirmed or not, has the same cause.
     pub(super) fn finding_of(&self, suspect: &Suspect) -> Option<usize> {
         match suspect.stage {
             SuspectStage::Merged(other) => Some(other),
-            SuspectStage::Excused => self.suspects.iter().position(|other| other.is_open() && other.has_cause_of(suspect)),
+            SuspectStage::Excused => self
+                .suspects
+                .iter()
+                .position(|other| other.is_open() && other.has_cause_of(suspect)),
             _ => None,
         }
     }
 
     fn without_fault(&self, kind: SymptomKind) -> usize {
-        self.controls.iter().filter(|symptoms| symptoms.contains(&kind)).count()
+        self.controls
+            .iter()
+            .filter(|symptoms| symptoms.contains(&kind))
+            .count()
     }
 
     fn result_of(&self, at: usize) -> FaultResult {
         let suspect = &self.suspects[at];
-        match self.finding_of(suspect).map_or(suspect.stage, SuspectStage::Merged) {
-            SuspectStage::Reproduced if self.controls.len() >= REPEATS_MIN as usize && self.without_fault(suspect.symptom.kind) == 0 => {
+        match self
+            .finding_of(suspect)
+            .map_or(suspect.stage, SuspectStage::Merged)
+        {
+            SuspectStage::Reproduced
+                if self.controls.len() >= REPEATS_MIN as usize
+                    && self.without_fault(suspect.symptom.kind) == 0 =>
+            {
                 FaultResult::Broke
             }
             SuspectStage::Merged(other) => self.result_of(other),
             SuspectStage::Slow(_) => FaultResult::Slow,
-            SuspectStage::Excused if suspect.symptom.nature == Nature::RejectedByProxy => FaultResult::Unconfirmed,
-            SuspectStage::Excused => FaultResult::StoppedByDesign,
-            SuspectStage::Reproduced | SuspectStage::Isolating | SuspectStage::Confirming | SuspectStage::NotReproduced => {
+            SuspectStage::Excused if suspect.symptom.nature == Nature::RejectedByProxy => {
                 FaultResult::Unconfirmed
             }
+            SuspectStage::Excused => FaultResult::StoppedByDesign,
+            SuspectStage::Reproduced
+            | SuspectStage::Isolating
+            | SuspectStage::Confirming
+            | SuspectStage::NotReproduced => FaultResult::Unconfirmed,
         }
     }
 
     fn finding(&self, at: usize, plan: String) -> Finding {
         let suspect = &self.suspects[at];
         let kind = suspect.symptom.kind;
-        let merged = self.suspects.iter().filter(|other| self.finding_of(other) == Some(at)).map(Suspect::faults);
+        let merged = self
+            .suspects
+            .iter()
+            .filter(|other| self.finding_of(other) == Some(at))
+            .map(Suspect::faults);
         Finding {
-            verdict: if kind == SymptomKind::Hang { Verdict::Hang } else { Verdict::Fail },
+            verdict: if kind == SymptomKind::Hang {
+                Verdict::Hang
+            } else {
+                Verdict::Fail
+            },
             symptom: kind,
-            description: if self.result_of(at) == FaultResult::Broke { suspect.describe() } else { suspect.describe_unconfirmed() },
+            description: if self.result_of(at) == FaultResult::Broke {
+                suspect.describe()
+            } else {
+                suspect.describe_unconfirmed()
+            },
             detail: suspect.symptom.detail.clone(),
             rules: suspect.injections().cloned().collect(),
             plan,
@@ -247,7 +316,11 @@ impl Search {
             repeats_without_fault: self.controls.len(),
             found_after_ms: suspect.found_after.as_millis() as u64,
             trial: suspect.trial,
-            also: Vec::from_iter(merged.filter(|faults| *faults != suspect.faults()).collect_tree::<BTreeSet<_>>()),
+            also: Vec::from_iter(
+                merged
+                    .filter(|faults| *faults != suspect.faults())
+                    .collect_tree::<BTreeSet<_>>(),
+            ),
             evidence: suspect.evidence.clone(),
             reproduction: self.trial(Purpose::Suspect(at), suspect.best.clone(), true),
         }
@@ -257,12 +330,22 @@ impl Search {
         let entry = &self.entries[position];
         let any = |label: &str| ("any".to_owned(), None, label.to_owned());
         let (api, phase, fault) = match &entry.fault.0[entry.fault.0.len() - 1] {
-            Injection::Request(last) => (entry.fault.outage().unwrap_or(last).api.clone(), last.phase.map(ClientPhase::name), last.label()),
+            Injection::Request(last) => (
+                entry.fault.outage().unwrap_or(last).api.clone(),
+                last.phase.map(ClientPhase::name),
+                last.label(),
+            ),
             Injection::Broker { .. } => any("broker kill"),
             Injection::Poison { .. } => any("poison record"),
             Injection::Steps { steps } => any(steps.label()),
         };
-        FaultCoverage { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(position) }
+        FaultCoverage {
+            api,
+            phase,
+            fault,
+            description: entry.fault.to_string(),
+            result: self.result_of_entry(position),
+        }
     }
 
     fn result_of_entry(&self, position: usize) -> FaultResult {
@@ -272,9 +355,16 @@ impl Search {
             Status::NeverFired => FaultResult::NeverFired,
             Status::Held if entry.waited.is_some() => FaultResult::Slow,
             Status::Held => FaultResult::Held,
-            Status::Suspect(at) if !self.suspects[at].involves(position, &entry.fault) => FaultResult::NotTried,
-            // A finding's repeats confirm only its own faults. One that was merged with it can have met the symptom by chance.
-            Status::Suspect(at) if self.result_of(at) == FaultResult::Broke && !self.suspects[at].has_recurred => FaultResult::Unconfirmed,
+            Status::Suspect(at) if !self.suspects[at].involves(position, &entry.fault) => {
+                FaultResult::NotTried
+            }
+            // A finding's repeats confirm only its own faults. One that was merged with it can have
+            // met the symptom by chance.
+            Status::Suspect(at)
+                if self.result_of(at) == FaultResult::Broke && !self.suspects[at].has_recurred =>
+            {
+                FaultResult::Unconfirmed
+            }
             Status::Suspect(at) => self.result_of(at),
         }
     }

@@ -1,4 +1,5 @@
-//! A symptom that is not confirmed yet. Its faults are minimised first, and then its trial is repeated.
+//! A symptom that is not confirmed yet. Its faults are minimised first, and then its trial is
+//! repeated.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -67,8 +68,17 @@ pub(super) struct Suspect {
 
 impl Suspect {
     /// `culprit` is the most likely one of the faults that fired.
-    pub(super) fn new(symptom: Symptom, outcome: &Outcome, culprit: &Fired, (trial, found_after): (u32, Duration)) -> Self {
-        let best: Vec<TrialFault> = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
+    pub(super) fn new(
+        symptom: Symptom,
+        outcome: &Outcome,
+        culprit: &Fired,
+        (trial, found_after): (u32, Duration),
+    ) -> Self {
+        let best: Vec<TrialFault> = outcome
+            .fired
+            .iter()
+            .map(|fired| fired.part.clone())
+            .collect();
         let mut this = Self {
             symptom,
             stage: SuspectStage::Isolating,
@@ -86,49 +96,89 @@ impl Suspect {
             evidence: outcome.evidence.clone(),
             culprit: None,
         };
-        if this.best.len() > 1 && matches!(this.symptom.kind, SymptomKind::Loss | SymptomKind::BrokenGuarantee | SymptomKind::CheckFailed) {
+        if this.best.len() > 1
+            && matches!(
+                this.symptom.kind,
+                SymptomKind::Loss | SymptomKind::BrokenGuarantee | SymptomKind::CheckFailed
+            )
+        {
             // These show only at the end of a trial, so their time names no fault.
-            let mut likely = Vec::from_iter(
-                this.best
-                    .iter()
-                    .filter_map(|part| Some((part.fault.risk_to_records(this.symptom.kind == SymptomKind::Loss)?, part.clone()))),
-            );
+            let mut likely = Vec::from_iter(this.best.iter().filter_map(|part| {
+                Some((
+                    part.fault
+                        .risk_to_records(this.symptom.kind == SymptomKind::Loss)?,
+                    part.clone(),
+                ))
+            }));
             likely.order_by_key(|(rank, part)| (*rank, part.fault.0.len()));
-            this.candidates.extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
+            this.candidates
+                .extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
         } else if this.best.len() > 1 {
-            let stronger = TrialFault { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
-            this.candidates.extend([vec![culprit.part.clone()], vec![stronger]]);
+            let stronger = TrialFault {
+                fault: culprit.part.fault.stronger(),
+                ..culprit.part.clone()
+            };
+            this.candidates
+                .extend([vec![culprit.part.clone()], vec![stronger]]);
         }
-        this.culprit = this.candidates.front().map(|likeliest| likeliest[0].fault.clone());
+        this.culprit = this
+            .candidates
+            .front()
+            .map(|likeliest| likeliest[0].fault.clone());
         this.add_candidates(culprit.times);
         this
     }
 
     /// It is a finding, or only needs its repeats to become one.
     pub(super) fn is_open(&self) -> bool {
-        matches!(self.stage, SuspectStage::Confirming | SuspectStage::Reproduced)
+        matches!(
+            self.stage,
+            SuspectStage::Confirming | SuspectStage::Reproduced
+        )
     }
 
     /// Ends the isolation at once, because its trials would add nothing.
     pub(super) fn settle_on(&mut self, culprit: &TrialFault) {
         self.best = vec![culprit.clone()];
         self.candidates.clear();
-        self.stage = if self.is_by_design() { SuspectStage::Excused } else { SuspectStage::Confirming };
+        self.stage = if self.is_by_design() {
+            SuspectStage::Excused
+        } else {
+            SuspectStage::Confirming
+        };
     }
 
-    /// Whether the fault of a catalog entry is known to have a part in the symptom, or is its likeliest cause. Any other has only shared
-    /// a trial with it.
+    /// Whether the fault of a catalog entry is known to have a part in the symptom, or is its
+    /// likeliest cause. Any other has only shared a trial with it.
     pub(super) fn involves(&self, entry: usize, fault: &HuntFault) -> bool {
-        let is_minimal = self.best.len() == 1 || (self.best.len() <= FEW && self.has_recurred && self.stage != SuspectStage::Isolating);
-        let last = |fault: &HuntFault| fault.requests().next_back().map(|one| (one.api.clone(), one.action, one.error.clone()));
-        let mut own = self.best.iter().filter(|part| part.entry == entry && last(&part.fault) == last(fault));
-        own.any(|part| is_minimal || self.culprit.as_ref().is_none_or(|culprit| *culprit == part.fault))
+        let is_minimal = self.best.len() == 1
+            || (self.best.len() <= FEW
+                && self.has_recurred
+                && self.stage != SuspectStage::Isolating);
+        let last = |fault: &HuntFault| {
+            fault
+                .requests()
+                .next_back()
+                .map(|one| (one.api.clone(), one.action, one.error.clone()))
+        };
+        let mut own = self
+            .best
+            .iter()
+            .filter(|part| part.entry == entry && last(&part.fault) == last(fault));
+        own.any(|part| {
+            is_minimal
+                || self
+                    .culprit
+                    .as_ref()
+                    .is_none_or(|culprit| *culprit == part.fault)
+        })
     }
 
     /// Whether it refers only to a catalog of this size.
     pub(super) fn fits(&self, entries: usize) -> bool {
         let mut parts = self.candidates.iter().flatten().chain(&self.best);
-        self.entries.iter().all(|entry| *entry < entries) && parts.all(|part| part.entry < entries && !part.fault.0.is_empty())
+        self.entries.iter().all(|entry| *entry < entries)
+            && parts.all(|part| part.entry < entries && !part.fault.0.is_empty())
     }
 
     /// The faults of its next trial, and whether that needs the full wait.
@@ -136,7 +186,10 @@ impl Suspect {
         match self.candidates.front() {
             Some(candidate) => (candidate.clone(), false),
             // A short wait cannot tell a slow recovery from a hang.
-            None => (self.best.clone(), self.symptom.kind.needs_full_wait() && (!self.has_waited || self.recoveries > 0)),
+            None => (
+                self.best.clone(),
+                self.symptom.kind.needs_full_wait() && (!self.has_waited || self.recoveries > 0),
+            ),
         }
     }
 
@@ -160,13 +213,23 @@ impl Suspect {
         if let Some(candidate) = self.candidates.pop_front() {
             self.tried.push(candidate);
             if symptom.is_some() {
-                self.best = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
+                self.best = outcome
+                    .fired
+                    .iter()
+                    .map(|fired| fired.part.clone())
+                    .collect();
                 self.candidates.clear();
                 self.repeats = 1;
                 self.reproduced = 1;
                 self.has_waited = false;
             }
-            return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
+            return self.add_candidates(
+                outcome
+                    .fired
+                    .last()
+                    .filter(|_| symptom.is_some())
+                    .map_or(0, |fired| fired.times),
+            );
         }
         if let SuspectStage::Slow(_) = self.stage {
             if symptom.is_none() {
@@ -182,7 +245,12 @@ impl Suspect {
         if symptom.is_some() {
             self.reproduced += 1;
             self.has_waited |= is_full_wait;
-            if self.best.len() > FEW && self.smaller(0).iter().any(|candidate| !self.tried.contains(candidate)) {
+            if self.best.len() > FEW
+                && self
+                    .smaller(0)
+                    .iter()
+                    .any(|candidate| !self.tried.contains(candidate))
+            {
                 self.stage = SuspectStage::Isolating;
                 return self.add_candidates(0);
             }
@@ -208,19 +276,30 @@ impl Suspect {
         }
     }
 
-    /// One defect can show as a hang in one trial, and as failed sends or a request loop in the next.
-    /// Fewer faults with any symptom are a better suspect.
+    /// One defect can show as a hang in one trial, and as failed sends or a request loop in the
+    /// next. Fewer faults with any symptom are a better suspect.
     fn symptom_in<'a>(&self, outcome: &'a Outcome) -> Option<&'a Symptom> {
         let kind = self.symptom.kind;
-        let all = || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty());
+        let all = || {
+            outcome
+                .symptoms
+                .iter()
+                .filter(|_| !outcome.fired.is_empty())
+        };
         let is_stall = |kind: SymptomKind| kind.is_stopping() || kind == SymptomKind::RequestLoop;
-        let is_similar = |other: &&Symptom| self.stage == SuspectStage::Isolating || (is_stall(kind) && is_stall(other.kind));
-        all().find(|other| other.kind == kind).or_else(|| all().find(is_similar))
+        let is_similar = |other: &&Symptom| {
+            self.stage == SuspectStage::Isolating || (is_stall(kind) && is_stall(other.kind))
+        };
+        all()
+            .find(|other| other.kind == kind)
+            .or_else(|| all().find(is_similar))
     }
 
     /// Makes a lone fault fire more often. Returns whether that was possible.
     fn strengthen(&mut self) -> bool {
-        let [only] = &mut self.best[..] else { return false };
+        let [only] = &mut self.best[..] else {
+            return false;
+        };
         let stronger = only.fault.stronger();
         std::mem::replace(&mut only.fault, stronger) != only.fault
     }
@@ -228,15 +307,28 @@ impl Suspect {
     /// The smaller variants of `best`. A lone fault has just fired `times` times.
     fn smaller(&self, times: u64) -> Vec<Vec<TrialFault>> {
         match &self.best[..] {
-            [only] => shorter(&only.fault, times).into_iter().map(|fault| vec![TrialFault { fault, ..only.clone() }]).collect(),
-            few if few.len() <= FEW => (0..few.len()).map(|left_out| [&few[..left_out], &few[left_out + 1..]].concat()).collect(),
+            [only] => shorter(&only.fault, times)
+                .into_iter()
+                .map(|fault| {
+                    vec![TrialFault {
+                        fault,
+                        ..only.clone()
+                    }]
+                })
+                .collect(),
+            few if few.len() <= FEW => (0..few.len())
+                .map(|left_out| [&few[..left_out], &few[left_out + 1..]].concat())
+                .collect(),
             many => {
                 let (first, second) = many.split_at(many.len() / 2);
                 let mut variants = vec![second.to_vec(), first.to_vec()];
-                // The symptom can need a fault from each half. That search is worth its trials only for a symptom that recurs.
+                // The symptom can need a fault from each half. That search is worth its trials only
+                // for a symptom that recurs.
                 if self.has_recurred {
                     let bound = |quarter: usize| quarter * many.len() / 4;
-                    variants.extend((0..4).map(|quarter| [&many[..bound(quarter)], &many[bound(quarter + 1)..]].concat()));
+                    variants.extend((0..4).map(|quarter| {
+                        [&many[..bound(quarter)], &many[bound(quarter + 1)..]].concat()
+                    }));
                 }
                 variants
             }
@@ -253,11 +345,18 @@ impl Suspect {
             is_new
         });
         if self.candidates.is_empty() {
-            // One firing is not enough, so it is a race. The trials that showed it ended at a firing that this fault has too.
-            if self.best.iter().any(|part| part.fault.times() > 1) && self.symptom.kind <= SymptomKind::Hang {
+            // One firing is not enough, so it is a race. The trials that showed it ended at a
+            // firing that this fault has too.
+            if self.best.iter().any(|part| part.fault.times() > 1)
+                && self.symptom.kind <= SymptomKind::Hang
+            {
                 self.strengthen();
             }
-            self.stage = if self.is_by_design() { SuspectStage::Excused } else { SuspectStage::Confirming };
+            self.stage = if self.is_by_design() {
+                SuspectStage::Excused
+            } else {
+                SuspectStage::Confirming
+            };
         }
     }
 
@@ -270,23 +369,39 @@ impl Suspect {
         }
     }
 
-    /// A second instance can fail for reasons of its own, such as a port or a transactional ID that is taken.
+    /// A second instance can fail for reasons of its own, such as a port or a transactional ID that
+    /// is taken.
     fn is_by_design(&self) -> bool {
         // Without a second trial, nothing ties the symptom to the other faults.
-        let only_culprit = self.culprit.as_ref().filter(|_| !self.has_recurred).map(|culprit| vec![culprit]);
-        is_excused(&self.symptom, &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()))
-            || (self.only_scales() && self.symptom.kind == SymptomKind::Crash && self.symptom.nature != Nature::RuntimeError)
+        let only_culprit = self
+            .culprit
+            .as_ref()
+            .filter(|_| !self.has_recurred)
+            .map(|culprit| vec![culprit]);
+        is_excused(
+            &self.symptom,
+            &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()),
+        ) || (self.only_scales()
+            && self.symptom.kind == SymptomKind::Crash
+            && self.symptom.nature != Nature::RuntimeError)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
         self.best.iter().flat_map(|part| &part.fault.0)
     }
 
-    /// The same symptom after a fault on the same API, or after the same event. A connection that falls silent is such an event.
+    /// The same symptom after a fault on the same API, or after the same event. A connection that
+    /// falls silent is such an event.
     pub(super) fn has_cause_of(&self, other: &Self) -> bool {
         let target = |suspect: &Self| match suspect.injections().next_back()? {
-            Injection::Request(request) if request.action == RuleAction::LoseRequest && request.delay_ms.is_none() => Some(String::new()),
-            Injection::Request(request) if request.action.is_outside_proxy() => Some(request.action.name().to_owned()),
+            Injection::Request(request)
+                if request.action == RuleAction::LoseRequest && request.delay_ms.is_none() =>
+            {
+                Some(String::new())
+            }
+            Injection::Request(request) if request.action.is_outside_proxy() => {
+                Some(request.action.name().to_owned())
+            }
             Injection::Request(request) => Some(request.api.clone()),
             Injection::Poison { poison } => Some(poison.clone()),
             Injection::Steps { steps } => Some(steps.label().to_owned()),
@@ -294,19 +409,31 @@ impl Suspect {
         };
         let failing = |suspect: &Self| Some(suspect.best.last()?.fault.outage()?.api.clone());
         let has_same_outage = failing(self).is_some() && failing(self) == failing(other);
-        let is_alike = (&self.symptom.title, self.symptom.nature) == (&other.symptom.title, other.symptom.nature);
-        self.symptom.repeats(&other.symptom) || (is_alike && (has_same_outage || target(self) == target(other)))
+        let is_alike = (&self.symptom.title, self.symptom.nature)
+            == (&other.symptom.title, other.symptom.nature);
+        self.symptom.repeats(&other.symptom)
+            || (is_alike && (has_same_outage || target(self) == target(other)))
     }
 }
 
-/// A client may stop after a fatal error. It may also give up when failures in a row have used its retries, but it may not hang then.
+/// A client may stop after a fatal error. It may also give up when failures in a row have used its
+/// retries, but it may not hang then.
 pub(super) fn is_excused(&Symptom { kind, nature, .. }: &Symptom, faults: &[&HuntFault]) -> bool {
     let injections = || faults.iter().flat_map(|fault| &fault.0);
-    let is_repeated = injections().any(Injection::duration) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
+    let is_repeated = injections().any(Injection::duration)
+        || faults
+            .iter()
+            .filter(|fault| fault.needs_first_start())
+            .count()
+            > 1;
     match nature {
         Nature::InstanceIdRefused | Nature::RejectedByProxy => true,
         Nature::RuntimeError | Nature::Load => false,
-        Nature::Unknown => kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang)),
+        Nature::Unknown => {
+            kind.is_stopping()
+                && (injections().any(Injection::is_fatal)
+                    || (is_repeated && kind != SymptomKind::Hang))
+        }
     }
 }
 
@@ -320,13 +447,25 @@ fn shorter(fault: &HuntFault, times: u64) -> Vec<HuntFault> {
     }
     match &fault.0[..] {
         [Injection::Request(outage), Injection::Request(action)] if action.wait_ms.is_some() => {
-            variants.push(HuntFault::of(RequestFault { phase: outage.phase, wait_ms: None, ..action.clone() }));
+            variants.push(HuntFault::of(RequestFault {
+                phase: outage.phase,
+                wait_ms: None,
+                ..action.clone()
+            }));
             variants.push(HuntFault::of(outage.clone()));
         }
         // Giving up after one error is a defect.
         _ if !fault.is_step() => {
             variants.push(HuntFault(
-                fault.requests().map(|request| Injection::Request(RequestFault { for_ms: None, ..request.clone() })).collect(),
+                fault
+                    .requests()
+                    .map(|request| {
+                        Injection::Request(RequestFault {
+                            for_ms: None,
+                            ..request.clone()
+                        })
+                    })
+                    .collect(),
             ));
         }
         _ => {}

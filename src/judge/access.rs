@@ -1,4 +1,5 @@
-//! Records the lookups and the failed handshakes that keep a client from a broker, and when it is served again. Pure.
+//! Records the lookups and the failed handshakes that keep a client from a broker, and when it is
+//! served again. Pure.
 
 use std::collections::BTreeMap;
 
@@ -27,29 +28,62 @@ impl Tracker {
         self.report_access(at, None, node, what);
     }
 
-    /// `instance` is `None` if it is unknown. A repetition is recorded only once per [`RESOLUTION`].
-    pub(super) fn report_access(&mut self, at: Moment, instance: Option<u32>, node: BrokerId, what: AccessEvent) {
+    /// `instance` is `None` if it is unknown. A repetition is recorded only once per
+    /// [`RESOLUTION`].
+    pub(super) fn report_access(
+        &mut self,
+        at: Moment,
+        instance: Option<u32>,
+        node: BrokerId,
+        what: AccessEvent,
+    ) {
         if matches!(what, AccessEvent::Moved | AccessEvent::DeadAddressFirst) {
-            // A JVM keeps an address for about one request timeout, and the last attempt to connect to it can take another.
+            // A JVM keeps an address for about one request timeout, and the last attempt to connect
+            // to it can take another.
             self.access.may_be_stale_until = at + 2 * REQUEST_TIMEOUT;
         }
-        if self.access.last.get(&node).is_none_or(|last| (last.0, last.1) != (what, instance) || at.since(last.2) >= RESOLUTION) {
+        if self.access.last.get(&node).is_none_or(|last| {
+            (last.0, last.1) != (what, instance) || at.since(last.2) >= RESOLUTION
+        }) {
             self.access.last.insert(node, (what, instance, at));
-            self.outbox.event(at, AppEvent::Access { instance, node, what });
+            self.outbox.event(
+                at,
+                AppEvent::Access {
+                    instance,
+                    node,
+                    what,
+                },
+            );
         }
     }
 
     pub(super) fn report_bootstrap(&mut self, at: Moment, node: BrokerId) {
-        if self.access.bootstrapped_at.get(&node).is_none_or(|last| at.since(*last) >= RESOLUTION) {
+        if self
+            .access
+            .bootstrapped_at
+            .get(&node)
+            .is_none_or(|last| at.since(*last) >= RESOLUTION)
+        {
             self.access.bootstrapped_at.insert(node, at);
             self.outbox.event(at, AppEvent::Bootstrapped { node });
         }
     }
 
     pub(super) fn follow_access(&mut self, at: Moment, connection: &mut Connection, api: i16) {
-        let is_handshake = matches!(ApiKey::try_from(api), Ok(ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate));
-        if !is_handshake && !std::mem::replace(&mut connection.is_served, true) && !self.access.last.is_empty() {
-            self.report_access(at, connection.instance, connection.node, AccessEvent::Served);
+        let is_handshake = matches!(
+            ApiKey::try_from(api),
+            Ok(ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+        );
+        if !is_handshake
+            && !std::mem::replace(&mut connection.is_served, true)
+            && !self.access.last.is_empty()
+        {
+            self.report_access(
+                at,
+                connection.instance,
+                connection.node,
+                AccessEvent::Served,
+            );
         }
     }
 }

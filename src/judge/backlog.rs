@@ -38,19 +38,23 @@ struct Retry {
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     log_start: i64,
-    /// The high watermark, or the last stable offset for a `read_committed` consumer, and when the leader reported it.
+    /// The high watermark, or the last stable offset for a `read_committed` consumer, and when the
+    /// leader reported it.
     end: Option<(i64, Moment)>,
     history: VecDeque<(Moment, i64)>,
     /// The partition appeared during the run, so all its records are meant for the application.
     pub(super) is_new: bool,
-    /// Its reader subscribes to the topic. Others, such as monitors, may go to the end whenever they like.
+    /// Its reader subscribes to the topic. Others, such as monitors, may go to the end whenever
+    /// they like.
     pub(super) is_subscribed: bool,
-    /// It has received records since its group last had no committed offset, which is when `auto.offset.reset` legitimately applies.
+    /// It has received records since its group last had no committed offset, which is when
+    /// `auto.offset.reset` legitimately applies.
     pub(super) has_position: bool,
     /// Its first fetch offset.
     start: Option<i64>,
     pub(super) position: Option<i64>,
-    /// The offset after the last batch that it received, and after the last record in them that it must process.
+    /// The offset after the last batch that it received, and after the last record in them that it
+    /// must process.
     pub(super) delivered: Option<i64>,
     data_end: i64,
     /// The latest committed offset of any group.
@@ -61,7 +65,8 @@ pub(super) struct Backlog {
     retry: Option<Retry>,
     /// When a Fetch request last went back.
     went_back_at: Moment,
-    /// The topic was created again, and no Fetch request has succeeded since. Until then, offsets can be those of the deleted topic.
+    /// The topic was created again, and no Fetch request has succeeded since. Until then, offsets
+    /// can be those of the deleted topic.
     pub(super) awaits_new_topic: bool,
     /// The last fetch offset in that time.
     unconfirmed_position: Option<i64>,
@@ -69,7 +74,9 @@ pub(super) struct Backlog {
 
 impl Backlog {
     pub(super) fn end(&self, now: Moment) -> Option<i64> {
-        self.end.filter(|(_, at)| now.since(*at) <= END_KNOWN_FOR).map(|(end, _)| end)
+        self.end
+            .filter(|(_, at)| now.since(*at) <= END_KNOWN_FOR)
+            .map(|(end, _)| end)
     }
 
     pub(super) fn observe_end(&mut self, at: Moment, log_start: Option<i64>, end: i64) {
@@ -80,7 +87,11 @@ impl Backlog {
             self.delivered = self.delivered.min(Some(end));
             self.data_end = self.data_end.min(end);
         }
-        if self.history.front().is_none_or(|(last, _)| at.since(*last) >= Duration::from_secs(1)) {
+        if self
+            .history
+            .front()
+            .is_none_or(|(last, _)| at.since(*last) >= Duration::from_secs(1))
+        {
             self.history.push_front((at, end));
             self.history.truncate(HISTORY_MAX);
         }
@@ -90,33 +101,53 @@ impl Backlog {
         self.commits.values().any(|committed| committed.decides)
     }
 
-    /// Prefetching is not progress, so the committed offset decides if there is a group that commits. Of several groups, the slowest.
+    /// Prefetching is not progress, so the committed offset decides if there is a group that
+    /// commits. Of several groups, the slowest.
     pub(super) fn progress(&self) -> i64 {
         let deciding = self.commits.values().filter(|committed| committed.decides);
-        let committed = deciding.map(|committed| committed.offset.or(self.start).unwrap_or(0)).min();
-        committed.or(self.retried_offset()).unwrap_or_else(|| self.fetched())
+        let committed = deciding
+            .map(|committed| committed.offset.or(self.start).unwrap_or(0))
+            .min();
+        committed
+            .or(self.retried_offset())
+            .unwrap_or_else(|| self.fetched())
     }
 
     /// The offset that the reader keeps going back to, as for a record that it cannot process.
     pub(super) fn retried_offset(&self) -> Option<i64> {
-        self.retry.filter(|retry| retry.every.is_some()).map(|retry| retry.offset)
+        self.retry
+            .filter(|retry| retry.every.is_some())
+            .map(|retry| retry.offset)
     }
 
     /// Call this before [`Self::requested`].
     pub(super) fn note_retry(&mut self, at: Moment, offset: i64) {
         if Some(offset) < self.position {
-            let every = self.retry.filter(|retry| retry.offset == offset).map(|retry| at.since(retry.at));
+            let every = self
+                .retry
+                .filter(|retry| retry.offset == offset)
+                .map(|retry| at.since(retry.at));
             self.retry = Some(Retry { offset, at, every });
         }
-        self.retry.take_if(|retry| retry.every.is_some_and(|every| at.since(retry.at) > 2 * every + REWIND_DELAY));
+        self.retry.take_if(|retry| {
+            retry
+                .every
+                .is_some_and(|every| at.since(retry.at) > 2 * every + REWIND_DELAY)
+        });
     }
 
-    /// The offset up to which it may have processed records. Its last Fetch request does not cover the last response.
+    /// The offset up to which it may have processed records. Its last Fetch request does not cover
+    /// the last response.
     pub(super) fn reached(&self) -> i64 {
-        if self.is_decided_by_commits() || self.retried_offset().is_some() { self.progress() } else { self.fetched().max(self.data_end) }
+        if self.is_decided_by_commits() || self.retried_offset().is_some() {
+            self.progress()
+        } else {
+            self.fetched().max(self.data_end)
+        }
     }
 
-    /// Whether it is known how far its readers have received records. The batches of old message formats are not decoded.
+    /// Whether it is known how far its readers have received records. The batches of old message
+    /// formats are not decoded.
     pub(super) fn knows_received(&self) -> bool {
         self.delivered.is_some() || (self.position.is_some() && self.position == self.start)
     }
@@ -127,10 +158,17 @@ impl Backlog {
 
     /// Whether the leader has offsets that the application has not received.
     pub(super) fn has_undelivered(&self) -> bool {
-        self.end.is_some_and(|(end, _)| end > self.fetched().max(self.progress()).max(self.delivered.unwrap_or(0)).max(self.log_start))
+        self.end.is_some_and(|(end, _)| {
+            end > self
+                .fetched()
+                .max(self.progress())
+                .max(self.delivered.unwrap_or(0))
+                .max(self.log_start)
+        })
     }
 
-    /// Records that it has received and not finished. Markers and aborted records at the end need no commit.
+    /// Records that it has received and not finished. Markers and aborted records at the end need
+    /// no commit.
     pub(super) fn unfinished(&self) -> u64 {
         let slack = i64::from(self.is_decided_by_commits() && !self.commits_exactly);
         distance(self.progress(), self.data_end - slack)
@@ -156,7 +194,8 @@ impl Backlog {
         self.start.unwrap_or_else(|| self.fetched())
     }
 
-    /// A ShareFetch response had no records. Until one has, the broker has offered nothing below the end.
+    /// A ShareFetch response had no records. Until one has, the broker has offered nothing below
+    /// the end.
     pub(super) fn begin_sharing(&mut self) {
         if self.start.is_none() {
             self.position = self.end.map(|(end, _)| end);
@@ -195,12 +234,31 @@ impl Backlog {
         }
     }
 
-    /// Forgets the offsets of a topic that was deleted. Returns whether the reader has already gone back, and so reads the new one.
+    /// Forgets the offsets of a topic that was deleted. Returns whether the reader has already gone
+    /// back, and so reads the new one.
     pub(super) fn recreated(&mut self) -> bool {
-        let has_followed = self.end.is_some_and(|(_, polled_at)| self.went_back_at >= polled_at);
-        let commits = std::mem::take(&mut self.commits).into_iter().map(|(group, old)| (group, Committed { offset: None, ..old }));
+        let has_followed = self
+            .end
+            .is_some_and(|(_, polled_at)| self.went_back_at >= polled_at);
+        let commits = std::mem::take(&mut self.commits)
+            .into_iter()
+            .map(|(group, old)| {
+                (
+                    group,
+                    Committed {
+                        offset: None,
+                        ..old
+                    },
+                )
+            });
         let position = if has_followed { self.position } else { None };
-        *self = Self { is_new: true, start: Some(0), position, commits: commits.collect_tree(), ..Self::default() };
+        *self = Self {
+            is_new: true,
+            start: Some(0),
+            position,
+            commits: commits.collect_tree(),
+            ..Self::default()
+        };
         self.awaits_new_topic = !has_followed;
         has_followed
     }
@@ -227,7 +285,11 @@ impl Backlog {
     pub(super) fn commit(&mut self, group: &str, offset: i64) -> Option<i64> {
         self.committed = Some(offset);
         self.commits_exactly |= offset == self.data_end;
-        self.commits.entry(group.to_owned()).or_default().offset.replace(offset)
+        self.commits
+            .entry(group.to_owned())
+            .or_default()
+            .offset
+            .replace(offset)
     }
 }
 

@@ -64,17 +64,23 @@ impl Cause {
     /// Why a group did not process a partition, as the rest of a sentence after "because".
     pub(crate) fn of_group(self) -> Option<&'static str> {
         Some(match self {
-            Self::MemberSessionTimeout => "the coordinator waited for a silent member's session to expire",
+            Self::MemberSessionTimeout => {
+                "the coordinator waited for a silent member's session to expire"
+            }
             Self::MemberDown => "its member was down or starting, and no other member took over",
             Self::Rebalance => "it was being reassigned",
             Self::StateLoad => "its owner was loading state",
-            Self::MaxPollInterval => "a member exceeded max.poll.interval.ms and lost its partitions",
+            Self::MaxPollInterval => {
+                "a member exceeded max.poll.interval.ms and lost its partitions"
+            }
             Self::SlowProcessing => "its owner was processing or committing other records",
             Self::CoordinatorUnavailable => "a commit or rebalance waited for the coordinator",
             Self::NoReadableRecords => "its leader had no new records, or could not be reached",
             Self::OpenTransaction => "an open transaction held back the last stable offset",
             Self::StaleClientMetadata => "the group had not discovered the new partition",
-            Self::FetchStalled => "its owner was polling but did not receive the records that the leader had",
+            Self::FetchStalled => {
+                "its owner was polling but did not receive the records that the leader had"
+            }
             _ => return None,
         })
     }
@@ -86,5 +92,8 @@ impl Cause {
 
 /// The name under which a code such as a trigger is serialised.
 pub(crate) fn code(value: impl Serialize) -> String {
-    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
+    serde_json::to_value(value)
+        .ok()
+        .and_then(|value| value.as_str().map(str::to_owned))
+        .unwrap_or_default()
 }

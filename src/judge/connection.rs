@@ -16,7 +16,8 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::record::apps::{AppEvent, Client, ConnectionProblem, reader_of};
 use crate::record::event::Event;
 
-/// Maximum number of failed connections per broker and second that get their own event. All are counted.
+/// Maximum number of failed connections per broker and second that get their own event. All are
+/// counted.
 const FAILURES_RECORDED_MAX: u64 = 20;
 
 #[derive(Debug)]
@@ -51,38 +52,69 @@ pub(super) struct Connection {
 
 impl Tracker {
     pub(super) fn observe(&mut self, at: Moment, id: u64, observed: &OnWire) {
-        let Some(mut connection) = self.connections.remove(&id) else { return };
+        let Some(mut connection) = self.connections.remove(&id) else {
+            return;
+        };
         let mut call: Option<Arc<Call>> = None;
         match observed {
             OnWire::Request(call) => {
                 if let Some(id) = &call.client_id {
-                    self.identify(at, &mut connection, id, matches!(call.body, Body::ApiVersions(_)));
+                    self.identify(
+                        at,
+                        &mut connection,
+                        id,
+                        matches!(call.body, Body::ApiVersions(_)),
+                    );
                 }
                 if call.expects_response {
                     connection.calls.push(Arc::clone(call));
                 }
             }
             OnWire::Response(id, ..) | OnWire::Unanswered(id) => {
-                call = connection.calls.iter().position(|call| call.correlation_id == *id).map(|at| connection.calls.remove(at));
+                call = connection
+                    .calls
+                    .iter()
+                    .position(|call| call.correlation_id == *id)
+                    .map(|at| connection.calls.remove(at));
             }
-            OnWire::Access(event) => self.report_access(at, connection.instance, connection.node, *event),
+            OnWire::Access(event) => {
+                self.report_access(at, connection.instance, connection.node, *event)
+            }
             _ => {}
         }
         self.note_signals(at, &mut connection, observed, call.as_deref());
         if let Some(index) = connection.instance {
             match (observed, call) {
                 (OnWire::Request(call), _) => self.request(index, &mut connection, call),
-                (OnWire::Response(_, bytes, reply), Some(call)) => self.response(at, index, &mut connection, (&call, reply), *bytes),
-                (OnWire::Unanswered(_), Some(call)) => self.unanswered(at, index, &mut connection, &call),
-                (OnWire::Closed { by_client }, _) => self.closed(at, index, &connection, *by_client),
+                (OnWire::Response(_, bytes, reply), Some(call)) => {
+                    self.response(at, index, &mut connection, (&call, reply), *bytes)
+                }
+                (OnWire::Unanswered(_), Some(call)) => {
+                    self.unanswered(at, index, &mut connection, &call)
+                }
+                (OnWire::Closed { by_client }, _) => {
+                    self.closed(at, index, &connection, *by_client)
+                }
                 (OnWire::Injected(duration), _) => self.injected(at, index, *duration),
                 (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),
-                (OnWire::Violation(detail), _) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.clone() }),
-                (OnWire::TlsFailed(detail), _) => self.report_problem(at, (index, connection.node), ConnectionProblem::Tls(detail.clone())),
+                (OnWire::Violation(detail), _) => self.emit_once(
+                    at,
+                    AppEvent::Violation {
+                        instance: index,
+                        detail: detail.clone(),
+                    },
+                ),
+                (OnWire::TlsFailed(detail), _) => self.report_problem(
+                    at,
+                    (index, connection.node),
+                    ConnectionProblem::Tls(detail.clone()),
+                ),
                 (OnWire::AddressChanged, _) => {
-                    self.instance(index).lasting_problem = Some((at, connection.node, ConnectionProblem::NewAddress));
+                    self.instance(index).lasting_problem =
+                        Some((at, connection.node, ConnectionProblem::NewAddress));
                 }
-                (OnWire::Response(..) | OnWire::Unanswered(_), None) | (OnWire::Access(_) | OnWire::HandshakeFailed(..), _) => {}
+                (OnWire::Response(..) | OnWire::Unanswered(_), None)
+                | (OnWire::Access(_) | OnWire::HandshakeFailed(..), _) => {}
             }
         }
         if !matches!(observed, OnWire::Closed { .. }) {
@@ -90,7 +122,16 @@ impl Tracker {
         }
     }
 
-    pub(super) fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
+    pub(super) fn opened(
+        &mut self,
+        at: Moment,
+        ConnectionSource {
+            instance,
+            connection,
+            node,
+            is_bootstrap,
+        }: ConnectionSource,
+    ) {
         self.signals.attempts.attempted(at, instance);
         if let Some(index) = instance {
             self.count_connection(index, is_bootstrap);
@@ -133,12 +174,20 @@ impl Tracker {
     }
 
     /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
-    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, names_software: bool) {
+    fn identify(
+        &mut self,
+        at: Moment,
+        connection: &mut Connection,
+        id: &str,
+        names_software: bool,
+    ) {
         for character in id.chars().take(200) {
             connection.client_id.push(character);
         }
         if connection.instance.is_none() {
-            connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
+            connection.instance = id
+                .rsplit_once('-')
+                .and_then(|(_, index)| index.parse().ok());
             if let Some(index) = connection.instance {
                 self.count_connection(index, connection.is_bootstrap);
             }
@@ -148,10 +197,26 @@ impl Tracker {
         }
     }
 
-    pub(super) fn client(&mut self, at: Moment, connection: &Connection, software: Option<&(String, String)>) {
+    pub(super) fn client(
+        &mut self,
+        at: Moment,
+        connection: &Connection,
+        software: Option<&(String, String)>,
+    ) {
         let (software, version) = software.cloned().unzip();
-        let client_id = if self.outbox.role == Role::App { connection.client_id.clone() } else { self.outbox.name.clone() };
-        self.emit_once(at, AppEvent::Client(Client { software, version, client_id }));
+        let client_id = if self.outbox.role == Role::App {
+            connection.client_id.clone()
+        } else {
+            self.outbox.name.clone()
+        };
+        self.emit_once(
+            at,
+            AppEvent::Client(Client {
+                software,
+                version,
+                client_id,
+            }),
+        );
     }
 
     fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
@@ -166,11 +231,19 @@ impl Tracker {
         }
         connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
         self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));
-        let Body::Produce(Produce { batches, .. }) = &call.body else { return };
+        let Body::Produce(Produce { batches, .. }) = &call.body else {
+            return;
+        };
         let instance = instance_of(&mut self.instances, index);
         for sent @ (partition, batch) in batches {
             instance.counts.unanswered_batches += 1;
-            instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
+            instance.failed(
+                at,
+                connection.node,
+                sent,
+                ErrorCode::NETWORK_EXCEPTION,
+                &mut self.outbox,
+            );
             if let Some(claims) = &mut self.claims {
                 claims.indeterminate(partition, batch);
             }
@@ -178,14 +251,22 @@ impl Tracker {
     }
 
     fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
-        let Connection { node, unanswered, is_established, .. } = *connection;
+        let Connection {
+            node,
+            unanswered,
+            is_established,
+            ..
+        } = *connection;
         if let Some(problem) = connection.rejection.clone() {
             self.report_problem(at, (index, node), problem);
         }
         let instance = instance_of(&mut self.instances, index);
         let is_overdue = connection.was_overdue || connection.in_flight.overdue_since(at).is_some();
         // A client may close a connection that it no longer needs, even during a long poll.
-        if !instance.is_up() || self.closed_at.is_some() || (by_client && !is_overdue && (is_established || unanswered == 0)) {
+        if !instance.is_up()
+            || self.closed_at.is_some()
+            || (by_client && !is_overdue && (is_established || unanswered == 0))
+        {
             return;
         }
         instance.counts.lost_connections += 1;
@@ -213,28 +294,50 @@ impl Tracker {
         } else {
             "refused"
         };
-        let not_ready_us = (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
-        let groups = [Some((self.outbox.name.clone(), index)), is_read.then(|| (reader_of(&self.outbox.name), 0))];
+        let not_ready_us =
+            (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
+        let groups = [
+            Some((self.outbox.name.clone(), index)),
+            is_read.then(|| (reader_of(&self.outbox.name), 0)),
+        ];
         for (group, producer) in groups.into_iter().flatten() {
             let producer = ProducerIndex(producer);
             let cause = cause.to_owned();
             let metadata_in_flight = connection.had_metadata_in_flight;
             self.outbox.client_event(
                 at,
-                Event::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us },
+                Event::Disconnected {
+                    group,
+                    producer,
+                    node,
+                    cause,
+                    in_flight: unanswered,
+                    metadata_in_flight,
+                    not_ready_us,
+                },
             );
         }
     }
 
     pub(super) fn connections_of(&self, instance: &Instance) -> impl Iterator<Item = &Connection> {
-        self.connections
-            .values()
-            .filter(|connection| connection.instance == Some(instance.index) && connection.generation == instance.generation)
+        self.connections.values().filter(|connection| {
+            connection.instance == Some(instance.index)
+                && connection.generation == instance.generation
+        })
     }
 
-    /// The open connections of an instance's last process. One with an unanswered request can be cut off by a fault, and is left out.
+    /// The open connections of an instance's last process. One with an unanswered request can be
+    /// cut off by a fault, and is left out.
     pub(crate) fn open_connections(&self, now: Moment, index: u32) -> usize {
-        let connections = self.instances.get(&index).into_iter().flat_map(|instance| self.connections_of(instance));
-        connections.filter(|connection| connection.is_established && connection.in_flight.unanswered(now).is_none()).count()
+        let connections = self
+            .instances
+            .get(&index)
+            .into_iter()
+            .flat_map(|instance| self.connections_of(instance));
+        connections
+            .filter(|connection| {
+                connection.is_established && connection.in_flight.unanswered(now).is_none()
+            })
+            .count()
     }
 }

@@ -1,4 +1,5 @@
-//! An application's history: the tracker's inputs as compressed JSON lines, from which its events can be derived again.
+//! An application's history: the tracker's inputs as compressed JSON lines, from which its events
+//! can be derived again.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read};
@@ -33,7 +34,10 @@ pub(crate) struct History {
 
 impl History {
     pub(super) fn new(is_recorded: bool) -> Self {
-        Self { waiting: is_recorded.then(Vec::new), inputs: 0 }
+        Self {
+            waiting: is_recorded.then(Vec::new),
+            inputs: 0,
+        }
     }
 
     pub(super) fn push(&mut self, at: Moment, input: Input) {
@@ -60,23 +64,45 @@ impl Rejudged {
         let mut line = Vec::new();
         let mut next = || -> io::Result<Option<(u64, Input)>> {
             line.clear();
-            match lines.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line) {
+            match lines
+                .by_ref()
+                .take(LINE_BYTES_MAX)
+                .read_until(b'\n', &mut line)
+            {
                 Ok(0) => Ok(None),
                 Ok(_) => Ok(Some(serde_json::from_slice(&line)?)),
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
                 Err(error) => Err(error),
             }
         };
-        let Some((at, Input::Created(settings))) = next()? else { return Ok(None) };
-        let mut this = Self { app: settings.name.clone(), events: VecDeque::new() };
+        let Some((at, Input::Created(settings))) = next()? else {
+            return Ok(None);
+        };
+        let mut this = Self {
+            app: settings.name.clone(),
+            events: VecDeque::new(),
+        };
         let mut tracker = Tracker::new(*settings, Role::App, Moment(at), false);
         let mut is_finished = false;
         while let Some((at, input)) = next()? {
             let is_last = is_finished && matches!(input, Input::Second { .. });
             is_finished |= matches!(input, Input::Finished);
             tracker.apply(Moment(at), input);
-            let events = tracker.outbox.take().into_iter().filter(|(_, event)| !matches!(event, Event::EventsLost { .. }));
-            this.events.extend(events.map(|(time_us, event)| (tracker.history.inputs, TimedEvent { time_us, worker: 0, event })));
+            let events = tracker
+                .outbox
+                .take()
+                .into_iter()
+                .filter(|(_, event)| !matches!(event, Event::EventsLost { .. }));
+            this.events.extend(events.map(|(time_us, event)| {
+                (
+                    tracker.history.inputs,
+                    TimedEvent {
+                        time_us,
+                        worker: 0,
+                        event,
+                    },
+                )
+            }));
             if is_last {
                 return Ok(Some(this));
             }
@@ -98,7 +124,13 @@ impl Rejudged {
             },
             ConsumerGroup(of) => &of.group,
             Run(_) => match RunEvent::of(stored)? {
-                RunEvent::Evidence(evidence) if matches!(&evidence.source, Source::Wire(name) if *name == self.app) => &self.app,
+                RunEvent::Evidence(evidence)
+                    if matches!(
+                        &evidence.source, Source::Wire(name) if *name == self.app
+                    ) =>
+                {
+                    &self.app
+                }
                 _ => return None,
             },
             Second(second) => &second.group,

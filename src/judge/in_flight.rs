@@ -42,40 +42,69 @@ impl InFlight {
             (Body::Fetch(fetch), _) => fetch.max_wait,
             // For an old API version, it is unknown whether and when a response is due.
             (Body::Other, Ok(ApiKey::Produce | ApiKey::Fetch)) => return,
-            (Body::Member(member), Ok(ApiKey::JoinGroup)) => member.rebalance_timeout.unwrap_or_default(),
+            (Body::Member(member), Ok(ApiKey::JoinGroup)) => {
+                member.rebalance_timeout.unwrap_or_default()
+            }
             (_, Ok(ApiKey::JoinGroup)) => rebalance_timeout.max(SOCKET_TIMEOUT),
             _ => Duration::ZERO,
         };
         let is_data = matches!(call.body, Body::Produce(_) | Body::Fetch(_));
-        self.pending.push_back(Request { api: call.api, correlation_id: call.correlation_id, due: call.sent_at + wait, is_data });
+        self.pending.push_back(Request {
+            api: call.api,
+            correlation_id: call.correlation_id,
+            due: call.sent_at + wait,
+            is_data,
+        });
     }
 
     /// The request got its response or lost its connection. Returns it if it was long overdue.
     pub(super) fn ended(&mut self, at: Moment, call: &Call) -> Option<Request> {
-        let position = self.pending.iter().position(|pending| pending.correlation_id == call.correlation_id)?;
-        let unanswered = if position == 0 { self.take_unanswered(at) } else { None };
+        let position = self
+            .pending
+            .iter()
+            .position(|pending| pending.correlation_id == call.correlation_id)?;
+        let unanswered = if position == 0 {
+            self.take_unanswered(at)
+        } else {
+            None
+        };
         self.pending.remove(position);
         unanswered
     }
 
     /// When the response to the oldest Produce or Fetch request was due, if it is overdue.
     pub(super) fn overdue_since(&self, now: Moment) -> Option<Moment> {
-        self.pending.iter().find(|pending| pending.is_data).map(|pending| pending.due).filter(|due| is_overdue(*due, now))
+        self.pending
+            .iter()
+            .find(|pending| pending.is_data)
+            .map(|pending| pending.due)
+            .filter(|due| is_overdue(*due, now))
     }
 
     pub(super) fn unanswered(&self, now: Moment) -> Option<Request> {
-        self.pending.front().copied().filter(|first| now.since(first.due) >= UNANSWERED_AFTER)
+        self.pending
+            .front()
+            .copied()
+            .filter(|first| now.since(first.due) >= UNANSWERED_AFTER)
     }
 
     pub(super) fn take_unanswered(&mut self, now: Moment) -> Option<Request> {
-        let first = self.unanswered(now).filter(|first| first.due >= self.reported_until)?;
+        let first = self
+            .unanswered(now)
+            .filter(|first| first.due >= self.reported_until)?;
         self.reported_until = now;
         Some(first)
     }
 
-    /// By when the client has given up on a request that is overdue, or the rebalance that a JoinGroup request waits for is over.
+    /// By when the client has given up on a request that is overdue, or the rebalance that a
+    /// JoinGroup request waits for is over.
     pub(super) fn times_out_at(&self, now: Moment) -> Option<Moment> {
-        let join = self.pending.iter().find(|pending| pending.api == ApiKey::JoinGroup as i16);
-        self.unanswered(now).map(|request| request.due + SOCKET_TIMEOUT).max(join.map(|request| request.due))
+        let join = self
+            .pending
+            .iter()
+            .find(|pending| pending.api == ApiKey::JoinGroup as i16);
+        self.unanswered(now)
+            .map(|request| request.due + SOCKET_TIMEOUT)
+            .max(join.map(|request| request.due))
     }
 }

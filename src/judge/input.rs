@@ -1,4 +1,5 @@
-//! Everything that the tracker learns. A history is a list of these inputs with their times, so the names are an interface.
+//! Everything that the tracker learns. A history is a list of these inputs with their times, so the
+//! names are an interface.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -116,7 +117,10 @@ impl Settings {
     /// How the proxy renames its topics.
     pub(super) fn namespace(&self) -> NamespaceSpec {
         let prefix = self.namespace.as_deref().unwrap_or_default();
-        NamespaceSpec { existing_topics: self.existing_topics.clone(), ..NamespaceSpec::with_prefix(prefix) }
+        NamespaceSpec {
+            existing_topics: self.existing_topics.clone(),
+            ..NamespaceSpec::with_prefix(prefix)
+        }
     }
 }
 
@@ -163,14 +167,18 @@ impl Input {
         let observed = match event {
             ProxyEvent::Opened => return Self::Opened(source),
             ProxyEvent::Request(call) => OnWire::Request(Arc::new(call.clone())),
-            ProxyEvent::Response { call, reply, bytes } => OnWire::Response(call.correlation_id, bytes, reply.clone()),
+            ProxyEvent::Response { call, reply, bytes } => {
+                OnWire::Response(call.correlation_id, bytes, reply.clone())
+            }
             ProxyEvent::Unanswered(call) => OnWire::Unanswered(call.correlation_id),
             ProxyEvent::Closed { by_client } => OnWire::Closed { by_client },
             ProxyEvent::Injected(duration) => OnWire::Injected(duration),
             ProxyEvent::Fired { rule, .. } => OnWire::Fired(rule),
             ProxyEvent::Violation(detail) => OnWire::Violation(detail.to_owned()),
             ProxyEvent::TlsFailed(detail) => OnWire::TlsFailed(detail.to_owned()),
-            ProxyEvent::HandshakeFailed(handshake, why) => OnWire::HandshakeFailed(handshake, why.to_owned()),
+            ProxyEvent::HandshakeFailed(handshake, why) => {
+                OnWire::HandshakeFailed(handshake, why.to_owned())
+            }
             ProxyEvent::Access(event) => OnWire::Access(event),
             ProxyEvent::AddressChanged => OnWire::AddressChanged,
         };

@@ -1,4 +1,5 @@
-//! One process, or one client of a group: the leaders that it was given and the partitions that it writes to. Pure.
+//! One process, or one client of a group: the leaders that it was given and the partitions that it
+//! writes to. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,9 @@ use super::rules::Lifetime;
 use super::timing::RESOLUTION;
 use super::writes::{Sent, Writes};
 use crate::clock::Moment;
-use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{
+    BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion,
+};
 use crate::kafka::proxy::{BatchHeader, PartitionLeader, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::ordering::Order;
@@ -24,7 +27,8 @@ const BLOCKING_STALL: Duration = RESOLUTION;
 /// A write that has waited less when its process or the run ends was only in flight.
 const OPEN_STALL_MIN: Duration = RESOLUTION;
 
-/// A client that retries without a pause would flood the event stream. Of each kind, one partition writes an event at most this often.
+/// A client that retries without a pause would flood the event stream. Of each kind, one partition
+/// writes an event at most this often.
 const EVENT_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, Debug)]
@@ -91,7 +95,8 @@ pub(super) struct Instance {
     interrupted_at: Option<Moment>,
 }
 
-/// `has_requests`: whether the group's Metadata requests are recorded with the same update versions.
+/// `has_requests`: whether the group's Metadata requests are recorded with the same update
+/// versions.
 pub(super) fn leader_seen(
     identity: (String, ProducerIndex),
     of: &TopicPartition,
@@ -103,7 +108,11 @@ pub(super) fn leader_seen(
     let PartitionLeader { node: to, epoch } = given.leader;
     // A source without a matching request is read as a leader hint.
     let node = (has_requests || given.version.is_none()).then_some(given.by);
-    let update_version = if has_requests && let Some(version) = given.version { version } else { UpdateVersion(u64::MAX) };
+    let update_version = if has_requests && let Some(version) = given.version {
+        version
+    } else {
+        UpdateVersion(u64::MAX)
+    };
     Event::LeaderSeen {
         group,
         producer,
@@ -120,7 +129,10 @@ pub(super) fn leader_seen(
 
 impl Instance {
     pub(super) fn new(index: u32) -> Self {
-        Self { index, ..Self::default() }
+        Self {
+            index,
+            ..Self::default()
+        }
     }
 
     pub(super) fn identity(&self, outbox: &Outbox) -> (String, ProducerIndex) {
@@ -147,33 +159,77 @@ impl Instance {
         }
     }
 
-    /// Whether a commit at this time is part of its work, and not of stopping or of giving up its partitions.
+    /// Whether a commit at this time is part of its work, and not of stopping or of giving up its
+    /// partitions.
     pub(super) fn commits_routinely(&self, at: Moment) -> bool {
         self.is_up() && at >= self.rebalancing_until
     }
 
     /// Records a changed partition count of a topic that the instance writes to.
-    pub(super) fn topic(&mut self, at: Moment, by: BrokerId, topic: &TopicMetadata, outbox: &mut Outbox) {
+    pub(super) fn topic(
+        &mut self,
+        at: Moment,
+        by: BrokerId,
+        topic: &TopicMetadata,
+        outbox: &mut Outbox,
+    ) {
         let now = (topic.id, topic.leaders.len() as u32);
         let before = self.topics.insert(topic.name.clone(), now);
         if before != Some(now) && self.writes_to(&topic.name) {
-            self.partition_count(at, &topic.name, before.map_or(0, |(_, count)| count), Some(by), outbox);
+            self.partition_count(
+                at,
+                &topic.name,
+                before.map_or(0, |(_, count)| count),
+                Some(by),
+                outbox,
+            );
         }
     }
 
     fn writes_to(&self, topic: &TopicName) -> bool {
-        let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(i32::MIN) };
-        self.pairs.range(first..).next().is_some_and(|(partition, _)| partition.topic == *topic)
+        let first = TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(i32::MIN),
+        };
+        self.pairs
+            .range(first..)
+            .next()
+            .is_some_and(|(partition, _)| partition.topic == *topic)
     }
 
-    fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, node: Option<BrokerId>, outbox: &mut Outbox) {
-        let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.identity(outbox)) else { return };
+    fn partition_count(
+        &self,
+        at: Moment,
+        topic: &TopicName,
+        from: u32,
+        node: Option<BrokerId>,
+        outbox: &mut Outbox,
+    ) {
+        let (Some((topic_id, to)), (group, producer)) =
+            (self.topics.get(topic).copied(), self.identity(outbox))
+        else {
+            return;
+        };
         let topic = topic.clone();
         let update_version = Some(self.version);
-        outbox.client_event(at, Event::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
+        outbox.client_event(
+            at,
+            Event::PartitionCount {
+                group,
+                producer,
+                topic,
+                topic_id,
+                from,
+                to,
+                node,
+                reason: None,
+                update_version,
+            },
+        );
     }
 
-    /// Returns the former leader if this is a change. Like a client, it ignores an older epoch and a hint that is not newer.
+    /// Returns the former leader if this is a change. Like a client, it ignores an older epoch and
+    /// a hint that is not newer.
     pub(super) fn update_leader(
         &mut self,
         partition: &TopicPartition,
@@ -181,9 +237,15 @@ impl Instance {
         is_new_topic: bool,
         outbox: &mut Outbox,
     ) -> Option<Option<BrokerId>> {
-        let known = if is_new_topic { None } else { self.leaders.get(partition).map(|known| known.leader) };
+        let known = if is_new_topic {
+            None
+        } else {
+            self.leaders.get(partition).map(|known| known.leader)
+        };
         let is_outdated = |known: PartitionLeader| match (known.epoch, given.leader.epoch) {
-            (Some(known), Some(epoch)) => epoch < known || (epoch == known && given.version.is_none()),
+            (Some(known), Some(epoch)) => {
+                epoch < known || (epoch == known && given.version.is_none())
+            }
             _ => false,
         };
         if known.is_some_and(|known| known == given.leader || is_outdated(known)) {
@@ -198,7 +260,16 @@ impl Instance {
                 pair.writes.interrupt(given.at);
                 self.interrupted_at = Some(given.at);
             }
-            outbox.client_event(given.at, leader_seen(identity, partition, from, given, outbox.role != Role::ForeignProducers));
+            outbox.client_event(
+                given.at,
+                leader_seen(
+                    identity,
+                    partition,
+                    from,
+                    given,
+                    outbox.role != Role::ForeignProducers,
+                ),
+            );
         }
         Some(from)
     }
@@ -221,7 +292,16 @@ impl Instance {
                 self.partition_count(at, &of.topic, 0, None, outbox);
             }
             if let Some(given) = given {
-                outbox.client_event(given.at, leader_seen(self.identity(outbox), of, None, given, outbox.role != Role::ForeignProducers));
+                outbox.client_event(
+                    given.at,
+                    leader_seen(
+                        self.identity(outbox),
+                        of,
+                        None,
+                        given,
+                        outbox.role != Role::ForeignProducers,
+                    ),
+                );
             }
         }
         let instance = self.index;
@@ -233,57 +313,132 @@ impl Instance {
             let group = outbox.name.clone();
             let producer = ProducerIndex(instance);
             let topic = of.topic.clone();
-            outbox.client_event(at, Event::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
+            outbox.client_event(
+                at,
+                Event::RouteChanged {
+                    group,
+                    producer,
+                    topic,
+                    partition: of.partition,
+                    from,
+                    to: node,
+                },
+            );
         }
-        // Each client of a process has its own metadata. A broker that has accepted a batch since is the more recent leader.
-        let is_current =
-            |given: &KnownLeader| pair.accepted_by.is_none_or(|(by, sent_at)| by != node || sent_at <= given.at + REROUTE_TIME);
-        let known = given.filter(is_current).and_then(|given| Some((given.leader.node?, at.since(given.at))));
-        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > REROUTE_TIME)
+        // Each client of a process has its own metadata. A broker that has accepted a batch since
+        // is the more recent leader.
+        let is_current = |given: &KnownLeader| {
+            pair.accepted_by
+                .is_none_or(|(by, sent_at)| by != node || sent_at <= given.at + REROUTE_TIME)
+        };
+        let known = given
+            .filter(is_current)
+            .and_then(|given| Some((given.leader.node?, at.since(given.at))));
+        if let Some((leader, known_for)) =
+            known.filter(|(leader, known_for)| *leader != node && *known_for > REROUTE_TIME)
             && at.since(pair.misrouted_at) >= EVENT_INTERVAL
         {
             pair.misrouted_at = at;
             outbox.event(
                 at,
-                AppEvent::Misrouted { instance, partition: of.clone(), node, leader, known_for_us: known_for.as_micros() as i64 },
+                AppEvent::Misrouted {
+                    instance,
+                    partition: of.clone(),
+                    node,
+                    leader,
+                    known_for_us: known_for.as_micros() as i64,
+                },
             );
         }
-        self.downtime.sent(of, at - Duration::from_micros(age_us.clamp(0, absolute_us(at)).unsigned_abs()));
+        self.downtime.sent(
+            of,
+            at - Duration::from_micros(age_us.clamp(0, absolute_us(at)).unsigned_abs()),
+        );
         pair.writes.sent(at, batch, age_us, self.interrupted_at)
     }
 
     pub(super) fn has_written_after(&self, of: &TopicPartition, at: Moment) -> bool {
-        self.pairs.get(of).is_some_and(|pair| pair.writes.last_ok > Some(at))
+        self.pairs
+            .get(of)
+            .is_some_and(|pair| pair.writes.last_ok > Some(at))
     }
 
     /// See [`Writes::is_new`].
-    pub(super) fn is_new(&mut self, of: &TopicPartition, offset: Option<i64>, batch: &BatchHeader) -> bool {
-        self.pairs.get_mut(of).zip(offset).is_none_or(|(pair, offset)| pair.writes.is_new(offset, batch))
+    pub(super) fn is_new(
+        &mut self,
+        of: &TopicPartition,
+        offset: Option<i64>,
+        batch: &BatchHeader,
+    ) -> bool {
+        self.pairs
+            .get_mut(of)
+            .zip(offset)
+            .is_none_or(|(pair, offset)| pair.writes.is_new(offset, batch))
     }
 
-    pub(super) fn acknowledged(&mut self, at: Moment, sent_at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
+    pub(super) fn acknowledged(
+        &mut self,
+        at: Moment,
+        sent_at: Moment,
+        of: &TopicPartition,
+        outbox: &mut Outbox,
+    ) {
         let producer = ProducerIndex(self.index);
         let partition = of.partition;
         let due_us = absolute_us(sent_at);
-        let left = self.last_written.get(&of.topic).filter(|last| **last != partition);
-        if let Some(left) = left.and_then(|last| self.pairs.get_mut(&TopicPartition { partition: *last, ..of.clone() })) {
+        let left = self
+            .last_written
+            .get(&of.topic)
+            .filter(|last| **last != partition);
+        if let Some(left) = left.and_then(|last| {
+            self.pairs.get_mut(&TopicPartition {
+                partition: *last,
+                ..of.clone()
+            })
+        }) {
             left.writes.is_left = true;
         }
-        let Some(Pair { writes, accepted_by, .. }) = self.pairs.get_mut(of) else { return };
+        let Some(Pair {
+            writes,
+            accepted_by,
+            ..
+        }) = self.pairs.get_mut(of)
+        else {
+            return;
+        };
         *accepted_by = writes.route.map(|node| (node, sent_at));
         let is_first = writes.last_ok.is_none();
         let is_changed = std::mem::take(&mut writes.is_changed);
         if is_first {
             outbox.client_event(
                 at,
-                Event::PartitionFirstUsed { group: outbox.name.clone(), producer, topic: of.topic.clone(), partition, due_us },
+                Event::PartitionFirstUsed {
+                    group: outbox.name.clone(),
+                    producer,
+                    topic: of.topic.clone(),
+                    partition,
+                    due_us,
+                },
             );
         } else if is_changed {
             let group = outbox.name.clone();
             let topic = of.topic.clone();
-            outbox.client_event(at, Event::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
+            outbox.client_event(
+                at,
+                Event::DeliveredAfterChange {
+                    group,
+                    producer,
+                    topic,
+                    partition,
+                    node: writes.route,
+                    due_us,
+                },
+            );
         }
-        let is_return = self.last_written.insert(of.topic.clone(), partition).is_some_and(|last| last != partition);
+        let is_return = self
+            .last_written
+            .insert(of.topic.clone(), partition)
+            .is_some_and(|last| last != partition);
         writes.returns += u32::from(is_return);
         let mut own = writes.acknowledged(at);
         // One blocked partition can silence the whole instance. That is one stall.
@@ -296,7 +451,9 @@ impl Instance {
         }
         if let Some(gap) = self.downtime.acknowledged(at, of, own) {
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
-            self.interrupted_at = self.interrupted_at.max((at.since(gap.from) >= BLOCKING_STALL).then_some(at));
+            self.interrupted_at = self
+                .interrupted_at
+                .max((at.since(gap.from) >= BLOCKING_STALL).then_some(at));
         }
     }
 
@@ -309,17 +466,27 @@ impl Instance {
         self.report(at, ended, outbox);
     }
 
-    pub(super) fn report_silence(&mut self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
+    pub(super) fn report_silence(
+        &mut self,
+        at: Moment,
+        from: Moment,
+        until: Option<Moment>,
+        outbox: &mut Outbox,
+    ) {
         if let Some(partition) = self.pace.partition.as_ref()
             && outbox.role == Role::App
         {
-            let gap = self.downtime.continued(partition, Gap::silence(from, until));
+            let gap = self
+                .downtime
+                .continued(partition, Gap::silence(from, until));
             outbox.gap(at, self.identity(outbox), partition, gap);
         }
     }
 
     fn report(&self, at: Moment, stalls: Stalls, outbox: &mut Outbox) {
-        let stalls = stalls.into_iter().filter(|(_, gap)| gap.until.unwrap_or(at).since(gap.from) >= GAP_MIN);
+        let stalls = stalls
+            .into_iter()
+            .filter(|(_, gap)| gap.until.unwrap_or(at).since(gap.from) >= GAP_MIN);
         for (partition, gap) in stalls {
             outbox.gap(at, self.identity(outbox), &partition, gap);
         }
@@ -333,7 +500,11 @@ impl Instance {
 
     /// It will have no process again. `has_others`: other instances are running.
     pub(super) fn stays_down(&mut self, at: Moment, has_others: bool, outbox: &mut Outbox) {
-        let ended = if has_others { self.downtime.end_beside_others() } else { self.downtime.end(None) };
+        let ended = if has_others {
+            self.downtime.end_beside_others()
+        } else {
+            self.downtime.end(None)
+        };
         self.report(at, ended, outbox);
     }
 
@@ -341,24 +512,41 @@ impl Instance {
     pub(super) fn replaced(&mut self, at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
         if self.downtime.is_open() {
             let ended = self.downtime.replaced(at, of, self.pace.depends_on_input());
-            self.report(at, Vec::from_iter(ended.map(|gap| (of.clone(), gap))), outbox);
+            self.report(
+                at,
+                Vec::from_iter(ended.map(|gap| (of.clone(), gap))),
+                outbox,
+            );
         }
     }
 
-    /// No input waits for the application. A new process that reads, and has received none, then has nothing to write.
+    /// No input waits for the application. A new process that reads, and has received none, then
+    /// has nothing to write.
     pub(super) fn has_no_backlog(&mut self, at: Moment, outbox: &mut Outbox) {
-        let is_idle = || self.pace.awaits_input() && self.pairs.values().all(|pair| !pair.writes.is_waiting());
+        let is_idle = || {
+            self.pace.awaits_input() && self.pairs.values().all(|pair| !pair.writes.is_waiting())
+        };
         if self.downtime.is_open() && self.is_running() && self.is_reading && is_idle() {
             self.end_downtime(at, Some(at), outbox);
         }
     }
 
-    /// Its process was stopped or has crashed. Its stalls go on, and an instance that writes without input misses its next write.
+    /// Its process was stopped or has crashed. Its stalls go on, and an instance that writes
+    /// without input misses its next write.
     pub(super) fn went_down(&mut self, at: Moment, outbox: &mut Outbox) {
-        let due = self.pace.due_after(self.stopping_at.unwrap_or(at)).filter(|_| self.pace.writes_by_itself());
+        let due = self
+            .pace
+            .due_after(self.stopping_at.unwrap_or(at))
+            .filter(|_| self.pace.writes_by_itself());
         let mut stalls = self.take_stalls(at, |_, _| Some(Some(at)));
         if stalls.is_empty() {
-            stalls.extend(self.pace.partition.clone().zip(due).map(|(partition, from)| (partition, Gap::silence(from, None))));
+            stalls.extend(
+                self.pace
+                    .partition
+                    .clone()
+                    .zip(due)
+                    .map(|(partition, from)| (partition, Gap::silence(from, None))),
+            );
         }
         let ended = self.downtime.begin(at, stalls);
         self.report(at, ended, outbox);
@@ -384,7 +572,9 @@ impl Instance {
         code: ErrorCode,
         outbox: &mut Outbox,
     ) {
-        let Some(pair) = self.pairs.get_mut(of) else { return };
+        let Some(pair) = self.pairs.get_mut(of) else {
+            return;
+        };
         pair.writes.failed(at, batch, code.is_retriable());
         if at.since(pair.error_at) >= EVENT_INTERVAL {
             pair.error_at = at;
@@ -393,7 +583,16 @@ impl Instance {
             let retried = code.is_retriable();
             outbox.client_event(
                 at,
-                Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
+                Event::BatchError {
+                    group,
+                    producer,
+                    topic,
+                    partition: of.partition,
+                    node,
+                    code: code.0,
+                    retried,
+                    records: batch.records,
+                },
             );
         }
         self.interrupt(at);
@@ -402,7 +601,11 @@ impl Instance {
     pub(super) fn interrupt_route(&mut self, node: BrokerId, since: Moment, now: Moment) {
         self.interrupted_at = Some(now);
         self.pace.interrupt(since);
-        for pair in self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)) {
+        for pair in self
+            .pairs
+            .values_mut()
+            .filter(|pair| pair.writes.route == Some(node))
+        {
             pair.writes.interrupt(since);
         }
     }
@@ -414,17 +617,29 @@ impl Instance {
     }
 
     /// Since when each stalled partition has waited, and whether a batch is unacknowledged there.
-    pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = (&TopicPartition, Moment, bool)> {
+    pub(super) fn stalls(
+        &self,
+        now: Moment,
+    ) -> impl Iterator<Item = (&TopicPartition, Moment, bool)> {
         let now = self.stopping_at.unwrap_or(now);
-        self.pairs.iter().filter_map(move |(name, Pair { writes, .. })| Some((name, writes.stalled_since(now)?, writes.is_waiting())))
+        self.pairs
+            .iter()
+            .filter_map(move |(name, Pair { writes, .. })| {
+                Some((name, writes.stalled_since(now)?, writes.is_waiting()))
+            })
     }
 
     /// Since when the whole instance has been stalled.
     pub(super) fn silent_since(&self, now: Moment) -> Option<Moment> {
-        if self.state.is_some() { self.pace.stalled_since(self.stopping_at.unwrap_or(now)) } else { None }
+        if self.state.is_some() {
+            self.pace.stalled_since(self.stopping_at.unwrap_or(now))
+        } else {
+            None
+        }
     }
 
-    /// Records and forgets the open stalls. Returns the partitions whose stall never ended. See [`Self::take_stalls`] for `until`.
+    /// Records and forgets the open stalls. Returns the partitions whose stall never ended. See
+    /// [`Self::take_stalls`] for `until`.
     pub(super) fn end_stalls(
         &mut self,
         at: Moment,
@@ -433,29 +648,59 @@ impl Instance {
     ) -> Vec<TopicPartition> {
         let mut stalls = self.take_stalls(at, &until);
         stalls.extend(
-            self.downtime.end(until(at, false).unwrap_or(Some(at))).into_iter().filter(|(_, gap)| gap.from < gap.until.unwrap_or(at)),
+            self.downtime
+                .end(until(at, false).unwrap_or(Some(at)))
+                .into_iter()
+                .filter(|(_, gap)| gap.from < gap.until.unwrap_or(at)),
         );
         for (partition, gap) in &stalls {
             outbox.gap(at, self.identity(outbox), partition, *gap);
         }
-        stalls.into_iter().filter(|(_, gap)| gap.until.is_none()).map(|(partition, _)| partition).collect()
+        stalls
+            .into_iter()
+            .filter(|(_, gap)| gap.until.is_none())
+            .map(|(partition, _)| partition)
+            .collect()
     }
 
-    /// The open stalls, the earliest first. `until` gives the end of a stall from its start and whether a batch is unacknowledged: `None`
-    /// for one that does not count, and `Some(None)` for one that never ended.
-    fn take_stalls(&mut self, at: Moment, until: impl Fn(Moment, bool) -> Option<Option<Moment>>) -> Stalls {
+    /// The open stalls, the earliest first. `until` gives the end of a stall from its start and
+    /// whether a batch is unacknowledged: `None` for one that does not count, and `Some(None)` for
+    /// one that never ended.
+    fn take_stalls(
+        &mut self,
+        at: Moment,
+        until: impl Fn(Moment, bool) -> Option<Option<Moment>>,
+    ) -> Stalls {
         let silent_since = self.silent_since(at);
-        let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
+        let mut stalls: Vec<_> = self
+            .stalls(at)
+            .map(|(name, from, is_waiting)| (name.clone(), from, is_waiting))
+            .collect();
         stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
         stalls.order_by_key(|(_, from, _)| *from);
         match stalls.first_mut() {
-            Some((_, from, _)) => *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from)),
-            None => stalls.extend(self.pace.partition.clone().zip(silent_since).map(|(name, from)| (name, from, false))),
+            Some((_, from, _)) => {
+                *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from))
+            }
+            None => stalls.extend(
+                self.pace
+                    .partition
+                    .clone()
+                    .zip(silent_since)
+                    .map(|(name, from)| (name, from, false)),
+            ),
         }
         let mut gaps = Vec::new();
         for (name, from, is_waiting) in stalls {
-            let Some(until) = until(from, is_waiting) else { continue };
-            let gap = self.pairs.get(&name).map_or(Gap::silence(from, until), |pair| pair.writes.gap(from, until));
+            let Some(until) = until(from, is_waiting) else {
+                continue;
+            };
+            let gap = self
+                .pairs
+                .get(&name)
+                .map_or(Gap::silence(from, until), |pair| {
+                    pair.writes.gap(from, until)
+                });
             let gap = self.downtime.continued(&name, gap);
             gaps.push((name, gap));
         }
@@ -473,6 +718,9 @@ impl Instance {
         self.joining_since = None;
         self.lost_coordinator = None;
         self.group_coordinator = None;
-        std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.unresolved).sum()
+        std::mem::take(&mut self.pairs)
+            .values()
+            .map(|pair| pair.writes.unresolved)
+            .sum()
     }
 }

@@ -26,19 +26,38 @@ impl Attempts {
         self.last.insert(instance, at);
     }
 
-    pub(super) fn failed(&mut self, at: Moment, instance: Option<u32>, node: BrokerId, failure: Failure) {
+    pub(super) fn failed(
+        &mut self,
+        at: Moment,
+        instance: Option<u32>,
+        node: BrokerId,
+        failure: Failure,
+    ) {
         self.failures.insert(instance, (at, node, failure));
     }
 
     /// The last failure, unless it was before `from`.
-    pub(super) fn last_failure(&self, instance: Option<u32>, from: Moment, now: Moment) -> Option<LastFailure> {
-        let own = self.failures.iter().filter(|(of, (at, ..))| concerns(instance, **of) && *at >= from);
+    pub(super) fn last_failure(
+        &self,
+        instance: Option<u32>,
+        from: Moment,
+        now: Moment,
+    ) -> Option<LastFailure> {
+        let own = self
+            .failures
+            .iter()
+            .filter(|(of, (at, ..))| concerns(instance, **of) && *at >= from);
         let (at, node, failure) = own.map(|(_, last)| last).max_by_key(|(at, ..)| *at)?;
         let attempts = self.last.iter().filter(|(of, _)| concerns(instance, **of));
         let silent_since = attempts.map(|(_, at)| *at).fold(*at, Moment::max);
         // A client that is closing says goodbye first.
         let is_silent = silent_since.since(*at) <= RESOLUTION && self.unseen_until < *at;
         let silent_us = is_silent.then(|| now.micros_from(silent_since));
-        Some(LastFailure { failure: failure.clone(), node: *node, ago_us: now.micros_from(*at), silent_us })
+        Some(LastFailure {
+            failure: failure.clone(),
+            node: *node,
+            ago_us: now.micros_from(*at),
+            silent_us,
+        })
     }
 }

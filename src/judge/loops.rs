@@ -11,11 +11,13 @@ use crate::record::apps::AppSecond;
 
 /// FindCoordinator requests are no loop for this long after a lost connection.
 const COORDINATOR_FAILOVER: Duration = FAILOVER_TIME;
-/// Requests of one API per second without any progress. With the usual backoff of 100 ms, a client sends 10.
+/// Requests of one API per second without any progress. With the usual backoff of 100 ms, a client
+/// sends 10.
 const LOOP_PER_SECOND: u64 = 100;
 /// A client that reconnects sends its queued requests within fewer seconds.
 const LOOP_SECONDS: usize = 3;
-/// An idle client sends fewer requests of one API per second, so one that sends this many is retrying.
+/// An idle client sends fewer requests of one API per second, so one that sends this many is
+/// retrying.
 const RETRIES_PER_SECOND: u64 = 3;
 /// Retries with a backoff are a loop after this time.
 const RETRY_LOOP_TIME: Duration = Duration::from_secs(10);
@@ -34,29 +36,37 @@ const DATA_APIS: [&str; 10] = [
     "ListOffsets",
 ];
 
-/// Consecutive seconds in which one instance repeated a request without producing or consuming a record.
+/// Consecutive seconds in which one instance repeated a request without producing or consuming a
+/// record.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestLoop {
     pub(crate) instance: u32,
     pub(crate) api: String,
     pub(crate) during: Range<i64>,
     pub(crate) requests: u64,
-    /// The client backed off between requests. Such a loop is harmless unless nothing else explains a stall.
+    /// The client backed off between requests. Such a loop is harmless unless nothing else explains
+    /// a stall.
     pub(crate) has_backoff: bool,
 }
 
 impl RequestLoop {
     /// Whether its part in this period is a loop by itself.
     pub(crate) fn lasts_within(&self, period: &Range<i64>) -> bool {
-        self.during.end.min(period.end) - self.during.start.max(period.start) >= LOOP_SECONDS as i64 * SECOND_US
+        self.during.end.min(period.end) - self.during.start.max(period.start)
+            >= LOOP_SECONDS as i64 * SECOND_US
     }
 }
 
 pub(crate) fn during(seconds: &[&AppSecond]) -> Range<i64> {
-    seconds.first().map_or(0, |first| first.second * SECOND_US)..seconds.last().map_or(0, |last| (last.second + 1) * SECOND_US)
+    seconds.first().map_or(0, |first| first.second * SECOND_US)
+        ..seconds
+            .last()
+            .map_or(0, |last| (last.second + 1) * SECOND_US)
 }
 
-pub(crate) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
+pub(crate) fn by_instance<'a>(
+    seconds: impl IntoIterator<Item = &'a AppSecond>,
+) -> BTreeMap<u32, Vec<&'a AppSecond>> {
     let mut all: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
     for second in seconds {
         all.entry(second.instance).or_default().push(second);
@@ -67,38 +77,63 @@ pub(crate) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) 
 pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
     let mut all = Vec::new();
     for (instance, seconds) in by_instance(seconds) {
-        for api in BTreeSet::of(seconds.iter().flat_map(|second| second.counts.requests.keys())) {
+        for api in BTreeSet::of(
+            seconds
+                .iter()
+                .flat_map(|second| second.counts.requests.keys()),
+        ) {
             let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
             let is_working = |one: &AppSecond| {
-                DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
+                DATA_APIS.contains(&api.as_str())
+                    && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
             };
             // Until a failed coordinator is replaced, every response names it again.
             let awaits_failover = |one: &AppSecond| {
-                let from = seconds.partition_point(|other| other.second < one.second - COORDINATOR_FAILOVER.as_secs().cast_signed());
-                let mut recent = seconds[from..].iter().take_while(|other| other.second <= one.second);
+                let from = seconds.partition_point(|other| {
+                    other.second < one.second - COORDINATOR_FAILOVER.as_secs().cast_signed()
+                });
+                let mut recent = seconds[from..]
+                    .iter()
+                    .take_while(|other| other.second <= one.second);
                 api == "FindCoordinator" && recent.any(|other| other.counts.lost_connections > 0)
             };
-            let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
-            let limits =
-                [Some((LOOP_PER_SECOND, LOOP_SECONDS)), can_repeat.then_some((RETRIES_PER_SECOND, RETRY_LOOP_TIME.as_secs() as usize))];
+            let can_repeat = !DATA_APIS.contains(&api.as_str())
+                && !api.ends_with("Heartbeat")
+                && api != "ApiVersions";
+            let limits = [
+                Some((LOOP_PER_SECOND, LOOP_SECONDS)),
+                can_repeat.then_some((RETRIES_PER_SECOND, RETRY_LOOP_TIME.as_secs() as usize)),
+            ];
             for (per_second, length) in limits.into_iter().flatten() {
-                // The coordinator tells a client to retry until another member's transaction has ended.
+                // The coordinator tells a client to retry until another member's transaction has
+                // ended.
                 let awaits_transaction = |one: &AppSecond| {
                     api == "OffsetFetch"
                         && per_second < LOOP_PER_SECOND
-                        && one.counts.errors.contains_key("OffsetFetch UNSTABLE_OFFSET_COMMIT")
+                        && one
+                            .counts
+                            .errors
+                            .contains_key("OffsetFetch UNSTABLE_OFFSET_COMMIT")
                 };
                 let is_looping = |one: &&AppSecond| {
                     let must_wait = awaits_failover(one) || awaits_transaction(one);
-                    requests(one) >= per_second && !is_working(one) && !must_wait && one.counts.sent_without_acks == 0
+                    requests(one) >= per_second
+                        && !is_working(one)
+                        && !must_wait
+                        && one.counts.sent_without_acks == 0
                 };
-                all.extend(seconds.split(|second| !is_looping(second)).filter(|run| run.len() >= length).map(|run| RequestLoop {
-                    instance,
-                    api: api.clone(),
-                    during: during(run),
-                    requests: run.iter().map(|one| requests(one)).sum(),
-                    has_backoff: per_second < LOOP_PER_SECOND,
-                }));
+                all.extend(
+                    seconds
+                        .split(|second| !is_looping(second))
+                        .filter(|run| run.len() >= length)
+                        .map(|run| RequestLoop {
+                            instance,
+                            api: api.clone(),
+                            during: during(run),
+                            requests: run.iter().map(|one| requests(one)).sum(),
+                            has_backoff: per_second < LOOP_PER_SECOND,
+                        }),
+                );
             }
         }
     }
@@ -113,14 +148,23 @@ mod tests {
 
     #[test]
     fn retries_with_a_backoff_are_no_loop_while_a_transaction_holds_the_offsets() {
-        for (per_second, error, is_loop) in
-            [(10, "UNSTABLE_OFFSET_COMMIT", false), (200, "UNSTABLE_OFFSET_COMMIT", true), (10, "NOT_COORDINATOR", true)]
-        {
+        for (per_second, error, is_loop) in [
+            (10, "UNSTABLE_OFFSET_COMMIT", false),
+            (200, "UNSTABLE_OFFSET_COMMIT", true),
+            (10, "NOT_COORDINATOR", true),
+        ] {
             let mut seconds = Vec::new();
             for second in 0..20 {
-                let mut one = AppSecond { second, ..AppSecond::default() };
-                one.counts.requests.insert("OffsetFetch".to_owned(), per_second);
-                one.counts.errors.insert(format!("OffsetFetch {error}"), per_second);
+                let mut one = AppSecond {
+                    second,
+                    ..AppSecond::default()
+                };
+                one.counts
+                    .requests
+                    .insert("OffsetFetch".to_owned(), per_second);
+                one.counts
+                    .errors
+                    .insert(format!("OffsetFetch {error}"), per_second);
                 seconds.push(one);
             }
             assert_eq!(!loops(&seconds).is_empty(), is_loop, "{per_second} {error}");

@@ -1,21 +1,30 @@
-//! Judges applications. Pure: a history and the cluster's events go in, and facts and findings come out.
+//! Judges applications. Pure: a history and the cluster's events go in, and facts and findings come
+//! out.
 //!
 //! # Terms
 //!
 //! - An *application* has numbered *instances*, each of which runs one process at a time.
-//! - The *wire* is what the proxy sees between those processes and the brokers. It does not show what a client meant to send.
-//! - The *history* is every [`Input`] with its time: the wire, the polls of leaders and coordinators, and the states of the processes.
-//! - A record is *acknowledged* if a Produce response without an error reached the client. It is *rejected* if the error proves that it
-//!   was not written, and has *failed* if it was then never sent again. After any other error, or without a response, it is
-//!   *indeterminate*. An acknowledged record that the audit does not find in the log is *lost*.
-//! - A partition's *progress* is its committed offset if the application commits as it works, and otherwise its fetch position.
-//!   Readable records after it are *lag*. Offsets that the position passed without fetching them are *skipped*.
-//! - Work is *pending* if it is known to wait: readable records, an unacknowledged batch, or an open transaction.
-//! - A *stall* is a period in which pending work does not advance. It is an *outage* if it exceeds the run's threshold.
-//! - The *allowance* is the time in which a correct client resumes, by its own timeouts and usual intervals. A stall that outlasts it
-//!   is a *hang*. If the run ends earlier, the result is unknown.
-//! - *Evidence* is an observation without a conclusion, such as an error or a waiting request. A *cause* explains a part of an outage,
-//!   and a *client bug* is a violation of a property in [`checkers`].
+//! - The *wire* is what the proxy sees between those processes and the brokers. It does not show
+//!   what a client meant to send.
+//! - The *history* is every [`Input`] with its time: the wire, the polls of leaders and
+//!   coordinators, and the states of the processes.
+//! - A record is *acknowledged* if a Produce response without an error reached the client. It is
+//!   *rejected* if the error proves that it was not written, and has *failed* if it was then never
+//!   sent again. After any other error, or without a response, it is *indeterminate*. An
+//!   acknowledged record that the audit does not find in the log is *lost*.
+//! - A partition's *progress* is its committed offset if the application commits as it works, and
+//!   otherwise its fetch position. Readable records after it are *lag*. Offsets that the position
+//!   passed without fetching them are *skipped*.
+//! - Work is *pending* if it is known to wait: readable records, an unacknowledged batch, or an
+//!   open transaction.
+//! - A *stall* is a period in which pending work does not advance. It is an *outage* if it exceeds
+//!   the run's threshold.
+//! - The *allowance* is the time in which a correct client resumes, by its own timeouts and usual
+//!   intervals. A stall that outlasts it is a *hang*. If the run ends earlier, the result is
+//!   unknown.
+//! - *Evidence* is an observation without a conclusion, such as an error or a waiting request. A
+//!   *cause* explains a part of an outage, and a *client bug* is a violation of a property in
+//!   [`checkers`].
 //!
 //! # Structure
 //!

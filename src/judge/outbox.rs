@@ -1,4 +1,5 @@
-//! Events that wait to be emitted. Applications start before the run's time origin is fixed, so times are absolute until then.
+//! Events that wait to be emitted. Applications start before the run's time origin is fixed, so
+//! times are absolute until then.
 
 use crate::clock::Moment;
 use crate::ids::{ProducerIndex, TopicPartition};
@@ -32,7 +33,12 @@ pub(super) struct Gap {
 impl Gap {
     /// A gap without a request or an error.
     pub(super) fn silence(from: Moment, until: Option<Moment>) -> Self {
-        Self { last_ok: Some(from), from, first_error: None, until }
+        Self {
+            last_ok: Some(from),
+            from,
+            first_error: None,
+            until,
+        }
     }
 }
 
@@ -54,10 +60,25 @@ pub(super) fn absolute_us(at: Moment) -> i64 {
 
 impl Outbox {
     pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
-        let mut this = Self { name: name.to_owned(), role, ..Self::default() };
+        let mut this = Self {
+            name: name.to_owned(),
+            role,
+            ..Self::default()
+        };
         let is_app = role == Role::App;
-        let kind = if is_app { AppKind::Process } else { AppKind::Group };
-        this.event(at, AppEvent::Started { kind, tracks_progress: is_app, has_history: is_app });
+        let kind = if is_app {
+            AppKind::Process
+        } else {
+            AppKind::Group
+        };
+        this.event(
+            at,
+            AppEvent::Started {
+                kind,
+                tracks_progress: is_app,
+                has_history: is_app,
+            },
+        );
         this
     }
 
@@ -82,21 +103,49 @@ impl Outbox {
         use Event::*;
         let is_missing = matches!(
             event,
-            LeaderSeen { .. } | RouteChanged { .. } | DeliveredAfterChange { .. } | BatchError { .. } | Disconnected { .. }
+            LeaderSeen { .. }
+                | RouteChanged { .. }
+                | DeliveredAfterChange { .. }
+                | BatchError { .. }
+                | Disconnected { .. }
         );
         if self.role == Role::App || (self.role == Role::ForeignProducers && is_missing) {
             self.push(at, event);
         } else {
-            self.event(at, AppEvent::Observed { observed: Box::new(event) });
+            self.event(
+                at,
+                AppEvent::Observed {
+                    observed: Box::new(event),
+                },
+            );
         }
     }
 
-    pub(super) fn gap(&mut self, at: Moment, (group, producer): (String, ProducerIndex), of: &TopicPartition, gap: Gap) {
-        let [last_ok_us, first_error_us, first_ok_us] = [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
+    pub(super) fn gap(
+        &mut self,
+        at: Moment,
+        (group, producer): (String, ProducerIndex),
+        of: &TopicPartition,
+        gap: Gap,
+    ) {
+        let [last_ok_us, first_error_us, first_ok_us] =
+            [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
         let topic = of.topic.clone();
         let partition = of.partition;
         let first_due_us = absolute_us(gap.from);
-        self.client_event(at, Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
+        self.client_event(
+            at,
+            Event::Gap {
+                group,
+                producer,
+                topic,
+                partition,
+                last_ok_us,
+                first_due_us,
+                first_error_us,
+                first_ok_us,
+            },
+        );
     }
 
     pub(super) fn push(&mut self, at: Moment, event: Event) {
@@ -107,15 +156,19 @@ impl Outbox {
         }
     }
 
-    /// The events with their times in the run, once the load has started. Those from before that get its start as their time.
+    /// The events with their times in the run, once the load has started. Those from before that
+    /// get its start as their time.
     pub(crate) fn take(&mut self) -> Vec<(i64, Event)> {
-        let Some((load_start, steady)) = self.times else { return Vec::new() };
+        let Some((load_start, steady)) = self.times else {
+            return Vec::new();
+        };
         let in_run = |time_us: i64| absolute_us(load_start).max(time_us) - absolute_us(steady);
         let mut events = Vec::new();
         for (at, mut event) in self.waiting.drain(..) {
             rebase(&mut event, &|time_us| *time_us = in_run(*time_us));
             if let Event::App(app) = &mut event
-                && let AppEvent::Fired(Firing { earlier_us, .. }) | AppEvent::Exchange(Exchange { earlier_us, .. }) = &mut app.event
+                && let AppEvent::Fired(Firing { earlier_us, .. })
+                | AppEvent::Exchange(Exchange { earlier_us, .. }) = &mut app.event
             {
                 *earlier_us = load_start.since(at).as_micros() as i64;
             }
@@ -132,13 +185,27 @@ impl Outbox {
 
 fn rebase(event: &mut Event, shift: &dyn Fn(&mut i64)) {
     match event {
-        Event::Gap { last_ok_us, first_due_us, first_error_us, first_ok_us, .. } => {
-            for item in [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]) {
+        Event::Gap {
+            last_ok_us,
+            first_due_us,
+            first_error_us,
+            first_ok_us,
+            ..
+        } => {
+            for item in [last_ok_us, first_error_us, first_ok_us]
+                .into_iter()
+                .flatten()
+                .chain([first_due_us])
+            {
                 shift(item);
             }
         }
-        Event::PartitionFirstUsed { due_us, .. } | Event::DeliveredAfterChange { due_us, .. } => shift(due_us),
-        Event::RecordErrors { first_us, last_us, .. } => {
+        Event::PartitionFirstUsed { due_us, .. } | Event::DeliveredAfterChange { due_us, .. } => {
+            shift(due_us)
+        }
+        Event::RecordErrors {
+            first_us, last_us, ..
+        } => {
             for item in [first_us, last_us] {
                 shift(item);
             }

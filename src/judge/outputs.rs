@@ -8,7 +8,8 @@ use crate::clock::Moment;
 
 /// A longer time between two outputs is a pause.
 const OUTPUT_GAP: Duration = RESOLUTION;
-/// A partition is being processed if the outputs account for more than this share of its new records.
+/// A partition is being processed if the outputs account for more than this share of its new
+/// records.
 const PROCESSED_SHARE: f64 = 0.5;
 
 /// Outputs outside transactions. Those inside are progress only when they commit.
@@ -43,15 +44,23 @@ impl Outputs {
     }
 
     pub(super) fn writing_since(&self, now: Moment) -> Option<Moment> {
-        self.series.as_ref().filter(|series| now.since(series.end) <= OUTPUT_GAP).map(|series| series.start)
+        self.series
+            .as_ref()
+            .filter(|series| now.since(series.end) <= OUTPUT_GAP)
+            .map(|series| series.start)
     }
 
     /// `received` is the offset up to which it has fetched the partition.
     pub(super) fn at_commit(&self, received: i64) -> AtCommit {
-        AtCommit { received, unprocessed: self.unprocessed, processed_since: 0 }
+        AtCommit {
+            received,
+            unprocessed: self.unprocessed,
+            processed_since: 0,
+        }
     }
 
-    /// Whether more of a partition's records have outputs than at the last call. Every record without one could be of this partition.
+    /// Whether more of a partition's records have outputs than at the last call. Every record
+    /// without one could be of this partition.
     pub(super) fn has_processed_more(&self, commit: &mut AtCommit, received: i64) -> bool {
         let new = received - commit.received;
         let processed = new - (self.unprocessed - commit.unprocessed).abs();

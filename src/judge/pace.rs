@@ -1,8 +1,8 @@
 //! Whether one instance keeps writing, over all its partitions and processes. Pure.
 //!
-//! Progress is an acknowledged batch, or for a transactional producer a committed transaction. A writer stalls when it stays inside a
-//! transaction, or when it has written regularly and falls silent. One that writes in response to its input is silent only while input
-//! keeps arriving.
+//! Progress is an acknowledged batch, or for a transactional producer a committed transaction. A
+//! writer stalls when it stays inside a transaction, or when it has written regularly and falls
+//! silent. One that writes in response to its input is silent only while input keeps arriving.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -48,7 +48,8 @@ pub(super) struct Transaction {
 
 impl Transaction {
     pub(super) fn is_held(&self, now: Moment) -> bool {
-        self.held_since.is_some_and(|since| now.since(since) > END_TXN_TIME)
+        self.held_since
+            .is_some_and(|since| now.since(since) > END_TXN_TIME)
     }
 }
 
@@ -62,7 +63,8 @@ pub(super) struct Pace {
     /// Its last progress, or the start of its process.
     since: Option<Moment>,
     first: Option<Moment>,
-    /// It has written, and made no progress after an interruption that came when it would have written again.
+    /// It has written, and made no progress after an interruption that came when it would have
+    /// written again.
     pub(super) is_interrupted: bool,
     /// Its process has not written yet.
     is_starting: bool,
@@ -86,24 +88,32 @@ impl Pace {
     /// A new process has started, or a stall of one partition has covered the time until now.
     pub(super) fn restart(&mut self, at: Moment, is_new_process: bool) {
         for open in self.transactions.values_mut() {
-            open.has_stalled = !is_new_process && (open.has_stalled || Some(open.since) >= self.since);
+            open.has_stalled =
+                !is_new_process && (open.has_stalled || Some(open.since) >= self.since);
         }
         self.since = self.since.map(|_| at);
         self.is_starting |= is_new_process;
-        self.rejected_since = if is_new_process { None } else { self.rejected_since.map(|_| at) };
+        self.rejected_since = if is_new_process {
+            None
+        } else {
+            self.rejected_since.map(|_| at)
+        };
         self.searching = None;
         self.input = None;
     }
 
     pub(super) fn interrupt(&mut self, at: Moment) {
-        self.is_interrupted |= self.since.is_some_and(|since| at.since(since) <= self.allowed());
+        self.is_interrupted |= self
+            .since
+            .is_some_and(|since| at.since(since) <= self.allowed());
     }
 
     pub(super) fn rejected(&mut self, at: Moment) {
         self.rejected_since.get_or_insert(at);
     }
 
-    /// A request that prepares a write has succeeded. If its failures were the only sign of a stall, returns the start of that stall.
+    /// A request that prepares a write has succeeded. If its failures were the only sign of a
+    /// stall, returns the start of that stall.
     pub(super) fn prepared(&mut self, at: Moment) -> Option<Moment> {
         let stalled = self.stalled_since(at);
         self.rejected_since = None;
@@ -118,15 +128,25 @@ impl Pace {
 
     /// Records the number of lookup requests in the second that has just ended.
     pub(super) fn looked_up(&mut self, at: Moment, requests: u64) {
-        let start = self.searching.as_ref().map_or(at - Duration::from_secs(1), |during| during.start);
-        self.searching = (requests >= LOOKUPS_PER_SECOND).then(|| self.since.map_or(start, |since| since.max(start))..at);
+        let start = self
+            .searching
+            .as_ref()
+            .map_or(at - Duration::from_secs(1), |during| during.start);
+        self.searching = (requests >= LOOKUPS_PER_SECOND)
+            .then(|| self.since.map_or(start, |since| since.max(start))..at);
     }
 
     /// Since when its requests have shown that it wants to write, which needs no rhythm.
     pub(super) fn trying_since(&self) -> Option<Moment> {
         let is_only_writer = self.since.is_some() && self.last_input.is_none();
-        let searching = self.searching.as_ref().filter(|during| is_only_writer && during.end.since(during.start) >= LOOKUP_TIME);
-        self.rejected_since.into_iter().chain(searching.map(|during| during.start)).min()
+        let searching = self
+            .searching
+            .as_ref()
+            .filter(|during| is_only_writer && during.end.since(during.start) >= LOOKUP_TIME);
+        self.rejected_since
+            .into_iter()
+            .chain(searching.map(|during| during.start))
+            .min()
     }
 
     pub(super) fn received(&mut self, at: Moment) {
@@ -138,39 +158,70 @@ impl Pace {
         if self.transactions.len() >= TRANSACTIONS_MAX {
             self.transactions.pop_first();
         }
-        self.transactions.entry(id.to_owned()).or_insert_with(|| Transaction { since: at, ..Transaction::default() })
+        self.transactions
+            .entry(id.to_owned())
+            .or_insert_with(|| Transaction {
+                since: at,
+                ..Transaction::default()
+            })
     }
 
     pub(super) fn depends_on_input(&self) -> bool {
         self.last_input.is_some() && self.writes_without_input < INDEPENDENT_WRITES
     }
 
-    /// Whether it writes only in response to input, and has received none since its last progress or its start.
+    /// Whether it writes only in response to input, and has received none since its last progress
+    /// or its start.
     pub(super) fn awaits_input(&self) -> bool {
         self.depends_on_input() && self.input.is_none()
     }
 
     fn wrote_only_at_start(&self) -> bool {
-        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < START_UP_WRITES);
+        let is_brief = self
+            .first
+            .zip(self.since)
+            .is_some_and(|(first, last)| last.since(first) < START_UP_WRITES);
         is_brief && self.last_input.is_some() && !self.is_interrupted
     }
 
-    /// Since when its next progress has been due, and why. A transaction from before the last progress is an abandoned producer's.
+    /// Since when its next progress has been due, and why. A transaction from before the last
+    /// progress is an abandoned producer's.
     pub(super) fn due_since(&self) -> Option<(Moment, StallKind)> {
         let expected = match &self.input {
-            _ if self.is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => None,
+            _ if self.is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => {
+                None
+            }
             _ if !self.depends_on_input() && self.rhythm.is_regular() => self.since,
             _ if !self.depends_on_input() => None,
-            input => input.as_ref().filter(|input| input.end.since(input.start) > self.allowed()).map(|input| input.start),
+            input => input
+                .as_ref()
+                .filter(|input| input.end.since(input.start) > self.allowed())
+                .map(|input| input.start),
         };
-        let open = self.transactions.values().map(|open| open.since).filter(|since| Some(*since) >= self.since).min();
+        let open = self
+            .transactions
+            .values()
+            .map(|open| open.since)
+            .filter(|since| Some(*since) >= self.since)
+            .min();
         let from = expected.into_iter().chain(open).min()?;
-        Some((from, if open.is_some() { StallKind::InTransaction } else { StallKind::Silent }))
+        Some((
+            from,
+            if open.is_some() {
+                StallKind::InTransaction
+            } else {
+                StallKind::Silent
+            },
+        ))
     }
 
     /// The start of a transaction that has been through a stall, and has not ended.
     pub(super) fn unfinished_since(&self) -> Option<Moment> {
-        self.transactions.values().filter(|open| open.has_stalled).map(|open| open.since).min()
+        self.transactions
+            .values()
+            .filter(|open| open.has_stalled)
+            .map(|open| open.since)
+            .min()
     }
 
     /// The first EndTxn request that should have succeeded by now.
@@ -184,24 +235,39 @@ impl Pace {
 
     /// A transaction that cannot begin or end is a stall whatever the rhythm.
     pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
-        let late = self.due_since().map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
-        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > PREPARE_TIME);
+        let late = self
+            .due_since()
+            .map(|(from, _)| from)
+            .filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
+        let trying = self
+            .trying_since()
+            .filter(|from| !self.is_irregular && now.since(*from) > PREPARE_TIME);
         late.or(self.held_since(now)).or(trying)
     }
 
-    /// When the write that a stall from this time has delayed was due. A rare writer has nothing to send for long after its last write.
+    /// When the write that a stall from this time has delayed was due. A rare writer has nothing to
+    /// send for long after its last write.
     pub(super) fn expected_at(&self, stalled_since: Moment) -> Moment {
-        if self.since == Some(stalled_since) && self.transactions.is_empty() { stalled_since + self.rhythm.mean() } else { stalled_since }
+        if self.since == Some(stalled_since) && self.transactions.is_empty() {
+            stalled_since + self.rhythm.mean()
+        } else {
+            stalled_since
+        }
     }
 
     /// Whether it writes without input, so that a process that is down delays its writes.
     pub(super) fn writes_by_itself(&self) -> bool {
-        !self.is_irregular && self.rhythm.has_begun() && !self.depends_on_input() && !self.wrote_only_at_start()
+        !self.is_irregular
+            && self.rhythm.has_begun()
+            && !self.depends_on_input()
+            && !self.wrote_only_at_start()
     }
 
     /// When its next write was due, if it was still writing when its process was stopped.
     pub(super) fn due_after(&self, stopped_at: Moment) -> Option<Moment> {
-        let last = self.since.filter(|last| !self.is_starting && stopped_at.since(*last) <= self.allowed())?;
+        let last = self
+            .since
+            .filter(|last| !self.is_starting && stopped_at.since(*last) <= self.allowed())?;
         Some(stopped_at.max(last + self.rhythm.mean()))
     }
 
@@ -210,9 +276,19 @@ impl Pace {
         self.since > Some(after) && !self.is_starting
     }
 
-    /// Records progress, and returns the start of the stall that it ends. An undisturbed start-up is not a stall.
-    pub(super) fn advanced(&mut self, at: Moment, disturbed_at: Option<Moment>, has_backlog: bool) -> Option<Moment> {
-        let stall = if !self.is_starting || disturbed_at > self.since { self.stalled_since(at) } else { None };
+    /// Records progress, and returns the start of the stall that it ends. An undisturbed start-up
+    /// is not a stall.
+    pub(super) fn advanced(
+        &mut self,
+        at: Moment,
+        disturbed_at: Option<Moment>,
+        has_backlog: bool,
+    ) -> Option<Moment> {
+        let stall = if !self.is_starting || disturbed_at > self.since {
+            self.stalled_since(at)
+        } else {
+            None
+        };
         let open = self.transactions.values().map(|open| open.since).min();
         let from = match &self.input {
             Some(input) if self.depends_on_input() => Some(input.start),
@@ -223,11 +299,21 @@ impl Pace {
             && (!self.is_starting || !self.rhythm.has_begun())
         {
             let until = self.held_since(at).or(self.trying_since()).unwrap_or(at);
-            self.rhythm.learn(until.since(from.min(open.unwrap_or(from))), disturbed_at < Some(from));
+            self.rhythm.learn(
+                until.since(from.min(open.unwrap_or(from))),
+                disturbed_at < Some(from),
+            );
         }
-        let is_without_input = !has_backlog && self.last_input.is_none_or(|input| at.since(input) > OUTPUT_DELAY);
+        let is_without_input = !has_backlog
+            && self
+                .last_input
+                .is_none_or(|input| at.since(input) > OUTPUT_DELAY);
         if self.writes_without_input < INDEPENDENT_WRITES && self.last_input.is_some() {
-            self.writes_without_input = if is_without_input { self.writes_without_input + 1 } else { 0 };
+            self.writes_without_input = if is_without_input {
+                self.writes_without_input + 1
+            } else {
+                0
+            };
         }
         for open in self.transactions.values_mut() {
             open.has_stalled = false;

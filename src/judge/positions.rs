@@ -13,25 +13,40 @@ use crate::record::apps::ProcessState;
 
 impl Tracker {
     fn inputs(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionRead)> {
-        self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_deleted)
+        self.reads
+            .all
+            .iter()
+            .filter(|(_, read)| !read.is_exempt && !read.is_deleted)
     }
 
-    /// Whether it still works on records, or has yet to commit their transaction: on any, or on those that are this old. One that hangs
-    /// or has ended does not.
+    /// Whether it still works on records, or has yet to commit their transaction: on any, or on
+    /// those that are this old. One that hangs or has ended does not.
     pub(crate) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
-        // The end of the load has marked all instances as stopping, so only their state shows which still run.
-        let running = || self.instances.values().filter(|instance| instance.state == Some(ProcessState::Running));
-        let mut transactions = running().flat_map(|instance| instance.pace.transactions.values());
-        let will_commit = transactions.any(|open| open.records > 0 && now.since(open.since) >= age.unwrap_or_default());
-        let has_work = |read: &PartitionRead| {
-            !read.is_abandoned && read.may_advance(now, &self.reads.profile) && age.is_none_or(|age| read.backlog.is_behind(now, age))
+        // The end of the load has marked all instances as stopping, so only their state shows which
+        // still run.
+        let running = || {
+            self.instances
+                .values()
+                .filter(|instance| instance.state == Some(ProcessState::Running))
         };
-        (will_commit && self.stalled_from.is_none()) || (running().next().is_some() && self.inputs().any(|(_, read)| has_work(read)))
+        let mut transactions = running().flat_map(|instance| instance.pace.transactions.values());
+        let will_commit = transactions
+            .any(|open| open.records > 0 && now.since(open.since) >= age.unwrap_or_default());
+        let has_work = |read: &PartitionRead| {
+            !read.is_abandoned
+                && read.may_advance(now, &self.reads.profile)
+                && age.is_none_or(|age| read.backlog.is_behind(now, age))
+        };
+        (will_commit && self.stalled_from.is_none())
+            || (running().next().is_some() && self.inputs().any(|(_, read)| has_work(read)))
     }
 
     /// The topics in which records wait that were readable this long ago.
     pub(crate) fn behind(&self, now: Moment, age: Duration) -> BTreeSet<TopicName> {
-        self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect_tree()
+        self.inputs()
+            .filter(|(_, read)| read.backlog.is_behind(now, age))
+            .map(|(name, _)| name.topic.clone())
+            .collect_tree()
     }
 
     pub(crate) fn outputs(&self) -> BTreeSet<TopicName> {
@@ -39,16 +54,25 @@ impl Tracker {
     }
 
     pub(crate) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
-        self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect_tree()
+        self.inputs()
+            .filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?)))
+            .collect_tree()
     }
 
-    /// For a partition that existed when the application started, only records from its first fetch offset on are expected.
+    /// For a partition that existed when the application started, only records from its first fetch
+    /// offset on are expected.
     pub(crate) fn positions(&self) -> BTreeMap<TopicPartition, ReadPosition> {
         let position = |PartitionRead { backlog, .. }: &PartitionRead| ReadPosition {
             start: if backlog.is_new { 0 } else { backlog.origin() },
-            committed: if backlog.is_decided_by_commits() { Some(backlog.progress()) } else { backlog.committed },
+            committed: if backlog.is_decided_by_commits() {
+                Some(backlog.progress())
+            } else {
+                backlog.committed
+            },
             fetched: backlog.reached(),
         };
-        self.inputs().map(|(name, read)| (name.clone(), position(read))).collect_tree()
+        self.inputs()
+            .map(|(name, read)| (name.clone(), position(read)))
+            .collect_tree()
     }
 }

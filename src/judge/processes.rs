@@ -1,4 +1,5 @@
-//! What an application's processes did: their use of resources, their starts and ends, and their rebalances.
+//! What an application's processes did: their use of resources, their starts and ends, and their
+//! rebalances.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -37,7 +38,8 @@ pub(crate) struct Kill {
 pub(crate) struct ProcessFacts {
     /// By instance, until the end of the load. The first sample of each process has no CPU share.
     pub(crate) samples: BTreeMap<u32, Vec<Sample>>,
-    /// By instance: its connections and records in the last whole second, and whether it worked in it.
+    /// By instance: its connections and records in the last whole second, and whether it worked in
+    /// it.
     last_seconds: BTreeMap<u32, (u64, u64, bool)>,
     /// The last sample of each process that is running.
     previous: BTreeMap<u32, Sample>,
@@ -56,12 +58,27 @@ impl ProcessFacts {
     pub(crate) fn fold(&mut self, at_us: i64, event: &AppEvent, end_us: Option<i64>) {
         self.end_us = end_us;
         match *event {
-            AppEvent::GraceExpired { instance, grace_us, is_at_end } => self.kills.push(Kill { at_us, instance, grace_us, is_at_end }),
+            AppEvent::GraceExpired {
+                instance,
+                grace_us,
+                is_at_end,
+            } => self.kills.push(Kill {
+                at_us,
+                instance,
+                grace_us,
+                is_at_end,
+            }),
             _ if end_us.is_some() => {}
             AppEvent::Resources { instance, used } => {
-                let previous = self.previous.get(&instance).filter(|previous| previous.at_us < at_us);
+                let previous = self
+                    .previous
+                    .get(&instance)
+                    .filter(|previous| previous.at_us < at_us);
                 let percent = |of: fn(Resources) -> Option<u64>| {
-                    Some(100 * of(used)?.saturating_sub(of(previous?.used)?) / at_us.abs_diff(previous?.at_us))
+                    Some(
+                        100 * of(used)?.saturating_sub(of(previous?.used)?)
+                            / at_us.abs_diff(previous?.at_us),
+                    )
                 };
                 let last = self.last_seconds.get(&instance).copied();
                 let (_, records, has_worked) = last.unwrap_or_default();
@@ -78,14 +95,22 @@ impl ProcessFacts {
                 self.samples.entry(instance).or_default().push(sample);
             }
             AppEvent::Second(ref second) => {
-                let moved = second.counts.acknowledged + second.counts.sent_without_acks + second.counts.fetched;
-                self.last_seconds.insert(second.instance, (second.established, moved, moved + second.counts.commits > 0));
+                let moved = second.counts.acknowledged
+                    + second.counts.sent_without_acks
+                    + second.counts.fetched;
+                self.last_seconds.insert(
+                    second.instance,
+                    (second.established, moved, moved + second.counts.commits > 0),
+                );
             }
             AppEvent::Exit(ref exit) => {
                 self.previous.remove(&exit.instance);
                 self.changes_us.push(at_us);
             }
-            AppEvent::Process { instance, state: ProcessState::Stopping } => {
+            AppEvent::Process {
+                instance,
+                state: ProcessState::Stopping,
+            } => {
                 self.stops.push((at_us, instance));
                 self.changes_us.push(at_us);
             }
@@ -95,14 +120,23 @@ impl ProcessFacts {
         }
     }
 
-    /// The samples of the process that ran when the faults began: from its first work until then, and from then on. `None` if it had
-    /// hardly begun to work.
-    pub(crate) fn around_faults(&self, instance: u32, faults: &Range<i64>) -> Option<(&[Sample], &[Sample])> {
+    /// The samples of the process that ran when the faults began: from its first work until then,
+    /// and from then on. `None` if it had hardly begun to work.
+    pub(crate) fn around_faults(
+        &self,
+        instance: u32,
+        faults: &Range<i64>,
+    ) -> Option<(&[Sample], &[Sample])> {
         let samples = self.samples.get(&instance)?;
-        let (before, after) = samples.split_at(samples.partition_point(|sample| sample.at_us < faults.start));
+        let (before, after) =
+            samples.split_at(samples.partition_point(|sample| sample.at_us < faults.start));
         let is_first = |one: &Sample| one.cpu_percent.is_none();
         let before = before.rsplit(is_first).next()?;
         let before = &before[before.iter().position(|one| one.has_worked)?..];
-        if before.len() >= BASELINE_SAMPLES { Some((before, after.split(is_first).next()?)) } else { None }
+        if before.len() >= BASELINE_SAMPLES {
+            Some((before, after.split(is_first).next()?))
+        } else {
+            None
+        }
     }
 }

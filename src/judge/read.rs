@@ -65,7 +65,8 @@ pub(super) struct PartitionRead {
     pub(super) is_deleted: bool,
     /// It had not resumed by the end.
     pub(super) is_abandoned: bool,
-    /// When its leader last had nothing to read or did not respond, and when an open transaction last hid all unread records.
+    /// When its leader last had nothing to read or did not respond, and when an open transaction
+    /// last hid all unread records.
     pub(super) unavailable_until: Moment,
     pub(super) blocked_until: Moment,
     /// The last stable offset, and since when it has been stuck below the high watermark.
@@ -91,30 +92,61 @@ impl PartitionRead {
         }
     }
 
-    /// Since when records have waited without an advance that shows recovery. An earlier advance proves little if the reader is behind or does not fetch.
-    pub(super) fn pending_since(&self, now: Moment, profile: &ReadProfile, ending: Ending) -> Option<Moment> {
-        let after = if self.is_behind || now > self.active_until { ending.planned } else { ending.steps_ended };
+    /// Since when records have waited without an advance that shows recovery. An earlier advance
+    /// proves little if the reader is behind or does not fetch.
+    pub(super) fn pending_since(
+        &self,
+        now: Moment,
+        profile: &ReadProfile,
+        ending: Ending,
+    ) -> Option<Moment> {
+        let after = if self.is_behind || now > self.active_until {
+            ending.planned
+        } else {
+            ending.steps_ended
+        };
         self.wait.pending_since(now, self.allowed(profile), after)
     }
 
-    /// Whether it has records to fetch, or may still commit. One that commits every N records never commits the last ones.
+    /// Whether it has records to fetch, or may still commit. One that commits every N records never
+    /// commits the last ones.
     pub(super) fn may_advance(&self, now: Moment, profile: &ReadProfile) -> bool {
-        let is_due = now.since(self.received_at.max(self.wait.advanced_at)) <= self.allowed(profile);
+        let is_due =
+            now.since(self.received_at.max(self.wait.advanced_at)) <= self.allowed(profile);
         self.backlog.has_undelivered() || (self.backlog.has_work() && is_due)
     }
 
-    /// An application that commits every N records leaves the last ones uncommitted when its input ends.
+    /// An application that commits every N records leaves the last ones uncommitted when its input
+    /// ends.
     fn has_only_remainder(&self, now: Moment, profile: &ReadProfile) -> bool {
-        let is_quiet = !self.backlog.has_undelivered() && now.since(self.received_at) > self.allowed(profile).mul_f64(INPUT_ENDED_SHARE);
-        let is_small = self.backlog.is_decided_by_commits() && Some(self.backlog.unfinished()) < profile.least_commit;
-        is_quiet && is_small && now <= self.active_until && self.wait.stalled_since(now, self.allowed(profile)).is_none()
+        let is_quiet = !self.backlog.has_undelivered()
+            && now.since(self.received_at) > self.allowed(profile).mul_f64(INPUT_ENDED_SHARE);
+        let is_small = self.backlog.is_decided_by_commits()
+            && Some(self.backlog.unfinished()) < profile.least_commit;
+        is_quiet
+            && is_small
+            && now <= self.active_until
+            && self
+                .wait
+                .stalled_since(now, self.allowed(profile))
+                .is_none()
     }
 
     /// Starts or stops the wait, after any change of the offsets.
-    pub(super) fn update(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
+    pub(super) fn update(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        profile: &ReadProfile,
+        outbox: &mut Outbox,
+    ) {
         if self.is_exempt {
             self.wait = Wait::default();
-        } else if outbox.role == Role::App && self.backlog.has_work() && !self.is_deleted && !self.has_only_remainder(at, profile) {
+        } else if outbox.role == Role::App
+            && self.backlog.has_work()
+            && !self.is_deleted
+            && !self.has_only_remainder(at, profile)
+        {
             self.wait.since.get_or_insert(at);
         } else if self.wait.since.is_some() {
             let stalls = self.wait.advanced(at, self.allowed(profile), false);
@@ -122,16 +154,33 @@ impl PartitionRead {
         }
     }
 
-    /// A member outside the application has taken the partition over. The stall until then was the application's.
-    pub(super) fn hand_over(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
-        let from = self.wait.stalled_since(at, self.allowed(profile)).filter(|from| at.since(*from) >= GAP_MIN);
+    /// A member outside the application has taken the partition over. The stall until then was the
+    /// application's.
+    pub(super) fn hand_over(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        profile: &ReadProfile,
+        outbox: &mut Outbox,
+    ) {
+        let from = self
+            .wait
+            .stalled_since(at, self.allowed(profile))
+            .filter(|from| at.since(*from) >= GAP_MIN);
         let mut stalls = self.wait.finish(from.unwrap_or(at));
         stalls.extend(from.map(|from| from..at));
         self.report(at, name, stalls, outbox);
         self.is_exempt = true;
     }
 
-    pub(super) fn served(&mut self, at: Moment, since: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
+    pub(super) fn served(
+        &mut self,
+        at: Moment,
+        since: Moment,
+        name: &TopicPartition,
+        profile: &ReadProfile,
+        outbox: &mut Outbox,
+    ) {
         let stalls = self.wait.served(since, self.allowed(profile));
         self.report(at, name, stalls, outbox);
     }
@@ -144,15 +193,29 @@ impl PartitionRead {
         profile: &ReadProfile,
         outbox: &mut Outbox,
     ) -> Option<(Duration, bool)> {
-        let waited = self.wait.since.map(|since| (at.since(since), profile.disturbed_at < since));
-        // If no other partition has advanced either, and the outputs never paused, only its commit interval was longer than before.
+        let waited = self
+            .wait
+            .since
+            .map(|since| (at.since(since), profile.disturbed_at < since));
+        // If no other partition has advanced either, and the outputs never paused, only its commit
+        // interval was longer than before.
         let has_kept_working = self.wait.since >= Some(profile.advanced_at)
-            && profile.outputs.writing_since(at).is_some_and(|from| Some(from) <= self.wait.since);
-        let is_lag = (self.is_behind || self.is_held() || has_kept_working) && waited.is_some_and(|(_, is_undisturbed)| is_undisturbed);
+            && profile
+                .outputs
+                .writing_since(at)
+                .is_some_and(|from| Some(from) <= self.wait.since);
+        let is_lag = (self.is_behind || self.is_held() || has_kept_working)
+            && waited.is_some_and(|(_, is_undisturbed)| is_undisturbed);
         let mut stalls = self.wait.advanced(at, self.allowed(profile), is_lag);
-        // The first commit after a stall can cover a backlog. The stall ended when the outputs for that began.
-        if let Some(resumed) = profile.outputs.writing_since(at).filter(|resumed| *resumed > profile.advanced_at)
-            && let Some(last) = stalls.last_mut().filter(|last| last.end == at && last.start < resumed)
+        // The first commit after a stall can cover a backlog. The stall ended when the outputs for
+        // that began.
+        if let Some(resumed) = profile
+            .outputs
+            .writing_since(at)
+            .filter(|resumed| *resumed > profile.advanced_at)
+            && let Some(last) = stalls
+                .last_mut()
+                .filter(|last| last.end == at && last.start < resumed)
         {
             last.end = resumed.max(self.wait.allowed_from).min(at);
         }
@@ -165,20 +228,45 @@ impl PartitionRead {
         self.held_offset == Some(self.backlog.progress())
     }
 
-    /// The application has committed. If that was overdue here and left this partition's offset, its outputs can still show progress.
-    pub(super) fn advance_by_outputs(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
-        let is_overdue = self.is_held() || self.wait.stalled_since(at, self.allowed(profile)).is_some();
-        let Some((commit, received)) = self.at_commit.as_mut().zip(self.backlog.delivered) else { return };
-        if is_overdue && self.backlog.is_decided_by_commits() && profile.outputs.has_processed_more(commit, received) {
+    /// The application has committed. If that was overdue here and left this partition's offset,
+    /// its outputs can still show progress.
+    pub(super) fn advance_by_outputs(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        profile: &ReadProfile,
+        outbox: &mut Outbox,
+    ) {
+        let is_overdue =
+            self.is_held() || self.wait.stalled_since(at, self.allowed(profile)).is_some();
+        let Some((commit, received)) = self.at_commit.as_mut().zip(self.backlog.delivered) else {
+            return;
+        };
+        if is_overdue
+            && self.backlog.is_decided_by_commits()
+            && profile.outputs.has_processed_more(commit, received)
+        {
             let offset = self.backlog.progress();
             if self.held_offset.replace(offset) != Some(offset) {
-                outbox.event(at, AppEvent::OffsetHeld { partition: name.clone(), offset });
+                outbox.event(
+                    at,
+                    AppEvent::OffsetHeld {
+                        partition: name.clone(),
+                        offset,
+                    },
+                );
             }
             self.advanced(at, name, profile, outbox);
         }
     }
 
-    pub(super) fn report(&mut self, at: Moment, name: &TopicPartition, stalls: Stalls, outbox: &mut Outbox) {
+    pub(super) fn report(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        stalls: Stalls,
+        outbox: &mut Outbox,
+    ) {
         if !outbox.ignores_read_stalls {
             for stall in stalls {
                 self.report_one(at, name, stall, true, outbox);
@@ -187,10 +275,30 @@ impl PartitionRead {
     }
 
     /// A stall is an outage of the reader, and a pause of its group.
-    pub(super) fn report_one(&mut self, at: Moment, name: &TopicPartition, stall: Range<Moment>, resumed: bool, outbox: &mut Outbox) {
-        let first_error = self.first_error.take_if(|error| *error <= stall.end).filter(|error| *error >= stall.start);
+    pub(super) fn report_one(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        stall: Range<Moment>,
+        resumed: bool,
+        outbox: &mut Outbox,
+    ) {
+        let first_error = self
+            .first_error
+            .take_if(|error| *error <= stall.end)
+            .filter(|error| *error >= stall.start);
         let last_ok = self.last_ok.map(|last_ok| last_ok.min(stall.start));
-        outbox.gap(at, outbox.reader(), name, Gap { last_ok, from: stall.start, first_error, until: resumed.then_some(stall.end) });
+        outbox.gap(
+            at,
+            outbox.reader(),
+            name,
+            Gap {
+                last_ok,
+                from: stall.start,
+                first_error,
+                until: resumed.then_some(stall.end),
+            },
+        );
         let part = |until: Moment| until.min(stall.end).micros_from(stall.start).max(0);
         let pause = Pause {
             partition: name.clone(),
@@ -205,15 +313,22 @@ impl PartitionRead {
     }
 
     pub(super) fn symptom(&self, now: Moment) -> StallKind {
-        let has_read_on = self.wait.since.is_some_and(|since| self.received_at.since(since) > PREFETCH_TIME);
+        let has_read_on = self
+            .wait
+            .since
+            .is_some_and(|since| self.received_at.since(since) > PREFETCH_TIME);
         if self.reader.is_none() {
             StallKind::NeverFetched
-        } else if self.backlog.is_decided_by_commits() && self.backlog.unfinished() > 0 && (has_read_on || !self.backlog.has_undelivered())
+        } else if self.backlog.is_decided_by_commits()
+            && self.backlog.unfinished() > 0
+            && (has_read_on || !self.backlog.has_undelivered())
         {
             StallKind::CommitsStopped
         } else if now > self.active_until || self.wait.interruption.is_some() {
             StallKind::FetchesStopped
-        } else if self.backlog.is_decided_by_commits() && now.since(self.received_at) < COMMIT_INTERVAL {
+        } else if self.backlog.is_decided_by_commits()
+            && now.since(self.received_at) < COMMIT_INTERVAL
+        {
             StallKind::CommitsStopped
         } else {
             StallKind::FetchesNothing
@@ -222,9 +337,16 @@ impl PartitionRead {
 
     /// The part of [`Self::unread`] that it has not received.
     pub(super) fn not_fetched(&self, now: Moment, is_stalled: bool) -> Option<u64> {
-        let received = self.backlog.fetched().max(self.backlog.delivered.unwrap_or(0));
+        let received = self
+            .backlog
+            .fetched()
+            .max(self.backlog.delivered.unwrap_or(0));
         let unread = self.unread(now, is_stalled)?;
-        Some(if self.backlog.is_decided_by_commits() { distance(received, self.backlog.end(now)?).min(unread) } else { unread })
+        Some(if self.backlog.is_decided_by_commits() {
+            distance(received, self.backlog.end(now)?).min(unread)
+        } else {
+            unread
+        })
     }
 
     /// `None`: its leader does not respond.
@@ -234,6 +356,12 @@ impl PartitionRead {
         } else {
             self.backlog.fetched()
         };
-        self.backlog.end(now).map(|end| if self.backlog.has_work() { distance(done, end) } else { 0 })
+        self.backlog.end(now).map(|end| {
+            if self.backlog.has_work() {
+                distance(done, end)
+            } else {
+                0
+            }
+        })
     }
 }

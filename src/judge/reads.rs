@@ -1,4 +1,5 @@
-//! The partitions that an application reads: passes the proxy's and the leaders' observations to each, and learns the application's rhythm.
+//! The partitions that an application reads: passes the proxy's and the leaders' observations to
+//! each, and learns the application's rhythm.
 
 mod replaced_groups;
 
@@ -21,7 +22,8 @@ use crate::record::apps::{AppEvent, Resumed};
 use crate::record::event::Event;
 use crate::record::groups::{GroupEvent, Sample};
 
-/// A reader that sends no Fetch request for this long after its last long poll has stopped fetching.
+/// A reader that sends no Fetch request for this long after its last long poll has stopped
+/// fetching.
 const NEXT_FETCH_WITHIN: Duration = Duration::from_secs(2);
 /// A poll of the coordinator can miss a commit that was sent less than this before.
 const COMMIT_VISIBLE_AFTER: Duration = Duration::from_secs(2);
@@ -34,7 +36,8 @@ const LONGEST_COMMIT_TIMER: Duration = SOCKET_TIMEOUT;
 pub(super) struct Reads {
     pub(super) all: BTreeMap<TopicPartition, PartitionRead>,
     pub(super) profile: ReadProfile,
-    /// The application must read every partition of these topics. The value is the partition count, once a leader has been polled.
+    /// The application must read every partition of these topics. The value is the partition count,
+    /// once a leader has been polled.
     subscribed: BTreeMap<TopicName, Option<usize>>,
     /// The topics that it reads and that exist.
     inputs: BTreeSet<TopicName>,
@@ -49,7 +52,8 @@ pub(super) struct Reads {
     pub(super) reads_committed: bool,
     pub(super) first_request: Option<Moment>,
     first_fetch: Option<Moment>,
-    /// Records that counted as processed when they were fetched, before the application's first commit.
+    /// Records that counted as processed when they were fetched, before the application's first
+    /// commit.
     pub(super) recounted: u64,
     pub(super) sample: Sample,
 }
@@ -92,8 +96,16 @@ impl Reads {
     }
 
     pub(super) fn includes(&self, topic: &TopicName) -> bool {
-        let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(0) };
-        self.is_subscribed(topic) || self.all.range(first..).next().is_some_and(|(name, _)| name.topic == *topic)
+        let first = TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(0),
+        };
+        self.is_subscribed(topic)
+            || self
+                .all
+                .range(first..)
+                .next()
+                .is_some_and(|(name, _)| name.topic == *topic)
     }
 
     pub(super) fn is_committed(&self, topic: &TopicName) -> bool {
@@ -102,7 +114,11 @@ impl Reads {
 
     /// The topics whose leaders are polled.
     pub(super) fn topics(&self) -> Vec<TopicName> {
-        let all: BTreeSet<&TopicName> = self.subscribed.keys().chain(self.all.keys().map(|name| &name.topic)).collect_tree();
+        let all: BTreeSet<&TopicName> = self
+            .subscribed
+            .keys()
+            .chain(self.all.keys().map(|name| &name.topic))
+            .collect_tree();
         all.into_iter().cloned().collect()
     }
 
@@ -115,7 +131,12 @@ impl Reads {
         is_gone: impl Fn((u32, u32)) -> bool,
         outbox: &mut Outbox,
     ) {
-        let FetchedPartition { partition: of, offset, node, max_wait } = *wanted;
+        let FetchedPartition {
+            partition: of,
+            offset,
+            node,
+            max_wait,
+        } = *wanted;
         self.profile.max_wait = self.profile.max_wait.max(max_wait);
         self.first_fetch.get_or_insert(at);
         let reader = (by.index, by.generation);
@@ -124,13 +145,22 @@ impl Reads {
         let former = read.reader.replace(reader);
         if former != Some(reader) {
             if let Some(given) = by.leaders.get(of) {
-                outbox.client_event(at, leader_seen(outbox.reader(), of, read.route, *given, false));
+                outbox.client_event(
+                    at,
+                    leader_seen(outbox.reader(), of, read.route, *given, false),
+                );
             }
             if let Some((previous_position, offset)) = read.backlog.position.zip(offset)
                 && former.is_some_and(is_gone)
             {
                 let committed = read.backlog.committed;
-                let resumed = Resumed { instance: by.index, partition: of.clone(), offset, previous_position, committed };
+                let resumed = Resumed {
+                    instance: by.index,
+                    partition: of.clone(),
+                    offset,
+                    previous_position,
+                    committed,
+                };
                 outbox.event(at, AppEvent::Resumed(resumed));
             }
         }
@@ -139,7 +169,14 @@ impl Reads {
             let (group, producer) = outbox.reader();
             outbox.client_event(
                 at,
-                Event::RouteChanged { group, producer, topic: of.topic.clone(), partition: of.partition, from, to: node },
+                Event::RouteChanged {
+                    group,
+                    producer,
+                    topic: of.topic.clone(),
+                    partition: of.partition,
+                    from,
+                    to: node,
+                },
             );
         }
         read.active_until = at + max_wait + NEXT_FETCH_WITHIN;
@@ -150,17 +187,22 @@ impl Reads {
         if is_member {
             read.backlog.note_retry(at, offset);
         }
-        read.jumps.requested(at, by.index, offset, former != Some(reader), &read.backlog);
+        read.jumps
+            .requested(at, by.index, offset, former != Some(reader), &read.backlog);
         read.rewinds.requested(offset);
         read.backlog.requested(at, offset, former != Some(reader));
-        let is_progress = !read.backlog.is_decided_by_commits() && read.backlog.retried_offset().is_none();
-        if !read.backlog.awaits_new_topic && (before.is_none() || (before < Some(offset) && is_progress)) {
+        let is_progress =
+            !read.backlog.is_decided_by_commits() && read.backlog.retried_offset().is_none();
+        if !read.backlog.awaits_new_topic
+            && (before.is_none() || (before < Some(offset) && is_progress))
+        {
             self.sample.processed += before.map_or(0, |before| offset.abs_diff(before));
             self.advance(at, &[of], before.is_some(), outbox);
         }
     }
 
-    /// `since` is when the service resumed: a long poll does not count. A response omits unchanged partitions.
+    /// `since` is when the service resumed: a long poll does not count. A response omits unchanged
+    /// partitions.
     pub(super) fn served(
         &mut self,
         (at, since): (Moment, Moment),
@@ -169,14 +211,24 @@ impl Reads {
         is_share: bool,
         outbox: &mut Outbox,
     ) {
-        let Some(read) = self.all.get_mut(of) else { return };
+        let Some(read) = self.all.get_mut(of) else {
+            return;
+        };
         read.backlog.served();
         read.served(at, since, of, &self.profile, outbox);
         if read.last_ok.replace(at).is_none() {
             let (group, producer) = outbox.reader();
             let due_us = absolute_us(since);
-            outbox
-                .client_event(at, Event::PartitionFirstUsed { group, producer, topic: of.topic.clone(), partition: of.partition, due_us });
+            outbox.client_event(
+                at,
+                Event::PartitionFirstUsed {
+                    group,
+                    producer,
+                    topic: of.topic.clone(),
+                    partition: of.partition,
+                    due_us,
+                },
+            );
         }
         read.is_failing = false;
         read.active_until = at + max_wait + NEXT_FETCH_WITHIN;
@@ -184,7 +236,12 @@ impl Reads {
         if batches.is_some_and(|(reply, _)| reply.records > 0) {
             read.received_at = at;
             if read.first_received_at.is_none() && read.backlog.is_new {
-                outbox.group(at, GroupEvent::FirstConsumed { partition: of.clone() });
+                outbox.group(
+                    at,
+                    GroupEvent::FirstConsumed {
+                        partition: of.clone(),
+                    },
+                );
             }
             read.first_received_at.get_or_insert(at);
         }
@@ -195,8 +252,17 @@ impl Reads {
                 return self.advance(at, &[of], true, outbox);
             }
             Some((reply, end)) => {
-                read.jumps.received(read.backlog.position.unwrap_or(end).min(end.saturating_sub_unsigned(reply.records))..end);
-                read.at_commit.get_or_insert_with(|| self.profile.outputs.at_commit(end.saturating_sub_unsigned(reply.records)));
+                read.jumps.received(
+                    read.backlog
+                        .position
+                        .unwrap_or(end)
+                        .min(end.saturating_sub_unsigned(reply.records))..end,
+                );
+                read.at_commit.get_or_insert_with(|| {
+                    self.profile
+                        .outputs
+                        .at_commit(end.saturating_sub_unsigned(reply.records))
+                });
                 self.profile.outputs.fetched(reply.records);
                 read.backlog.received(end, reply.data_end);
             }
@@ -206,21 +272,35 @@ impl Reads {
         read.update(at, of, &self.profile, outbox);
     }
 
-    /// These partitions have advanced together. If they are still behind, their readers are busy, and their other partitions only queue.
-    fn advance(&mut self, at: Moment, names: &[&TopicPartition], is_routine: bool, outbox: &mut Outbox) {
+    /// These partitions have advanced together. If they are still behind, their readers are busy,
+    /// and their other partitions only queue.
+    fn advance(
+        &mut self,
+        at: Moment,
+        names: &[&TopicPartition],
+        is_routine: bool,
+        outbox: &mut Outbox,
+    ) {
         let mut busy = BTreeSet::new();
         let mut longest = None;
         for name in names {
-            let Some(read) = self.all.get_mut(*name) else { continue };
+            let Some(read) = self.all.get_mut(*name) else {
+                continue;
+            };
             let waited = read.advanced(at, name, &self.profile, outbox);
-            longest = longest.max(waited.map(|waited| (waited, read.backlog.is_decided_by_commits())));
+            longest =
+                longest.max(waited.map(|waited| (waited, read.backlog.is_decided_by_commits())));
             read.is_behind = read.backlog.is_behind(at, read.allowed(&self.profile));
             if read.is_behind {
                 busy.extend(read.reader);
             }
         }
         if !busy.is_empty() {
-            for (name, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some_and(|reader| busy.contains(&reader))) {
+            for (name, read) in self
+                .all
+                .iter_mut()
+                .filter(|(_, read)| read.reader.is_some_and(|reader| busy.contains(&reader)))
+            {
                 if read.backlog.retried_offset().is_some() {
                     // It is not queued behind others: it keeps failing at one record.
                     continue;
@@ -240,13 +320,26 @@ impl Reads {
         if let Some(((wait, is_undisturbed), is_commit)) = longest
             && is_routine
         {
-            let rhythm = if is_commit { &mut self.profile.commits } else { &mut self.profile.fetches };
+            let rhythm = if is_commit {
+                &mut self.profile.commits
+            } else {
+                &mut self.profile.fetches
+            };
             rhythm.learn(wait, is_undisturbed);
         }
     }
 
-    pub(super) fn failed(&mut self, at: Moment, node: BrokerId, of: &TopicPartition, code: ErrorCode, outbox: &mut Outbox) {
-        let Some(read) = self.all.get_mut(of) else { return };
+    pub(super) fn failed(
+        &mut self,
+        at: Moment,
+        node: BrokerId,
+        of: &TopicPartition,
+        code: ErrorCode,
+        outbox: &mut Outbox,
+    ) {
+        let Some(read) = self.all.get_mut(of) else {
+            return;
+        };
         if !std::mem::replace(&mut read.is_failing, true) {
             read.first_error = Some(at);
         }
@@ -256,20 +349,43 @@ impl Reads {
         let topic = of.topic.clone();
         outbox.client_event(
             at,
-            Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 },
+            Event::BatchError {
+                group,
+                producer,
+                topic,
+                partition: of.partition,
+                node,
+                code: code.0,
+                retried: true,
+                records: 0,
+            },
         );
     }
 
-    /// Marks the partitions that an instance was reading, from one broker or from all, as disturbed. Returns whether there were any.
-    pub(super) fn interrupt(&mut self, instance: u32, node: Option<BrokerId>, since: Moment) -> bool {
+    /// Marks the partitions that an instance was reading, from one broker or from all, as
+    /// disturbed. Returns whether there were any.
+    pub(super) fn interrupt(
+        &mut self,
+        instance: u32,
+        node: Option<BrokerId>,
+        since: Moment,
+    ) -> bool {
         self.profile.disturbed_at = self.profile.disturbed_at.max(since);
         let is_hit = |read: &&mut PartitionRead| {
-            since <= read.active_until && read.is_read_by(instance) && node.is_none_or(|node| read.route == Some(node))
+            since <= read.active_until
+                && read.is_read_by(instance)
+                && node.is_none_or(|node| read.route == Some(node))
         };
-        self.all.values_mut().filter(is_hit).map(|read| read.wait.interrupt(since)).count() > 0
+        self.all
+            .values_mut()
+            .filter(is_hit)
+            .map(|read| read.wait.interrupt(since))
+            .count()
+            > 0
     }
 
-    /// From an OffsetFetch response, which can also be of a group that the application only monitors.
+    /// From an OffsetFetch response, which can also be of a group that the application only
+    /// monitors.
     pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: Option<i64>, has_failed: bool) {
         // A failed request does not show that the group has no offset.
         if let Some(read) = self.all.get_mut(of) {
@@ -278,7 +394,9 @@ impl Reads {
         match (self.all.get_mut(of), offset) {
             (Some(read), Some(_)) => read.backlog.committed = offset,
             (Some(read), None) => read.backlog.has_position = false,
-            (None, _) => self.looked_up.extend(offset.map(|offset| (of.clone(), offset))),
+            (None, _) => self
+                .looked_up
+                .extend(offset.map(|offset| (of.clone(), offset))),
         }
     }
 
@@ -291,17 +409,35 @@ impl Reads {
 
     /// What reaches a process after its stop signal is not known to be read.
     pub(super) fn stopping(&mut self, instance: u32) {
-        for read in self.all.values_mut().filter(|read| read.is_read_by(instance)) {
+        for read in self
+            .all
+            .values_mut()
+            .filter(|read| read.is_read_by(instance))
+        {
             read.jumps.delivered_at_stop = read.backlog.delivered;
         }
     }
 
     /// Returns whether it has advanced.
-    pub(super) fn committed(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, by: Committer, outbox: &mut Outbox) -> bool {
+    pub(super) fn committed(
+        &mut self,
+        at: Moment,
+        Commit { group, offsets, .. }: &Commit,
+        by: Committer,
+        outbox: &mut Outbox,
+    ) -> bool {
         let mut advanced = Vec::new();
         let mut records = 0;
         for (name, offset) in offsets {
-            let Some(PartitionRead { backlog, rewinds, at_commit, .. }) = self.all.get_mut(name) else { continue };
+            let Some(PartitionRead {
+                backlog,
+                rewinds,
+                at_commit,
+                ..
+            }) = self.all.get_mut(name)
+            else {
+                continue;
+            };
             if backlog.awaits_new_topic {
                 continue;
             }
@@ -310,11 +446,17 @@ impl Reads {
             if backlog.is_decided_by_commits() && backlog.progress() > before {
                 records += backlog.progress().abs_diff(before);
                 advanced.push(name);
-                *at_commit = backlog.delivered.map(|received| self.profile.outputs.at_commit(received));
+                *at_commit = backlog
+                    .delivered
+                    .map(|received| self.profile.outputs.at_commit(received));
             }
         }
         if by.is_routine && records > 0 {
-            self.profile.least_commit = Some(self.profile.least_commit.map_or(records, |least| least.min(records)));
+            self.profile.least_commit = Some(
+                self.profile
+                    .least_commit
+                    .map_or(records, |least| least.min(records)),
+            );
         }
         self.sample.processed += records;
         self.advance(at, &advanced, by.is_routine, outbox);
@@ -328,17 +470,38 @@ impl Reads {
 
     /// From now on, a group's commits show the progress on this partition's topic.
     fn follow_commits(&mut self, at: Moment, group: &str, name: &TopicPartition) {
-        if !self.committers.entry(name.topic.clone()).or_default().insert(group.to_owned()) {
+        if !self
+            .committers
+            .entry(name.topic.clone())
+            .or_default()
+            .insert(group.to_owned())
+        {
             return;
         }
-        let first = self.all.values().filter_map(|read| read.first_received_at).min();
+        let first = self
+            .all
+            .values()
+            .filter_map(|read| read.first_received_at)
+            .min();
         if !self.profile.commits.has_begun() {
-            self.profile.commits.learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
+            self.profile
+                .commits
+                .learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
             // Its commit timer may have run since before there was input.
-            let since = |first: Option<Moment>| first.map_or(Duration::ZERO, |first| at.since(first).min(LONGEST_COMMIT_TIMER));
-            self.profile.commits.learn_possible(since(self.first_fetch), since(self.first_request));
+            let since = |first: Option<Moment>| {
+                first.map_or(Duration::ZERO, |first| {
+                    at.since(first).min(LONGEST_COMMIT_TIMER)
+                })
+            };
+            self.profile
+                .commits
+                .learn_possible(since(self.first_fetch), since(self.first_request));
         }
-        for (_, read) in self.all.iter_mut().filter(|(other, _)| other.topic == name.topic) {
+        for (_, read) in self
+            .all
+            .iter_mut()
+            .filter(|(other, _)| other.topic == name.topic)
+        {
             // The fetched records are counted again as they are committed.
             let counted = read.backlog.done();
             read.backlog.follow_commits(group);
@@ -347,12 +510,23 @@ impl Reads {
     }
 
     /// The request shows that the application commits as it works, even if no commit ever succeeds.
-    pub(super) fn commit_sent(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, is_routine: bool) {
+    pub(super) fn commit_sent(
+        &mut self,
+        at: Moment,
+        Commit { group, offsets, .. }: &Commit,
+        is_routine: bool,
+    ) {
         for (name, offset) in offsets {
-            let Some(read) = self.all.get_mut(name) else { continue };
+            let Some(read) = self.all.get_mut(name) else {
+                continue;
+            };
             read.commit_sent_at = at;
-            let has_worked =
-                read.first_received_at.is_some() && *offset > read.backlog.committed_by(group).unwrap_or(read.backlog.origin());
+            let has_worked = read.first_received_at.is_some()
+                && *offset
+                    > read
+                        .backlog
+                        .committed_by(group)
+                        .unwrap_or(read.backlog.origin());
             if is_routine && has_worked {
                 self.follow_commits(at, group, name);
             }
@@ -361,15 +535,20 @@ impl Reads {
 
     pub(super) fn commit_failed(&mut self, at: Moment, commit: &Commit) {
         for (name, offset) in &commit.offsets {
-            let Some(read) = self.all.get_mut(name) else { continue };
-            if *offset > read.backlog.progress() && read.attempted.replace(*offset) < Some(*offset) {
-                read.wait.note_failed_commit(at, read.allowed(&self.profile));
+            let Some(read) = self.all.get_mut(name) else {
+                continue;
+            };
+            if *offset > read.backlog.progress() && read.attempted.replace(*offset) < Some(*offset)
+            {
+                read.wait
+                    .note_failed_commit(at, read.allowed(&self.profile));
             }
         }
     }
 
-    /// The coordinator also knows commits whose response was lost, and those of members outside the application. It can lag behind the wire.
-    /// Returns the partitions that have advanced by such commits.
+    /// The coordinator also knows commits whose response was lost, and those of members outside the
+    /// application. It can lag behind the wire. Returns the partitions that have advanced by such
+    /// commits.
     pub(super) fn observe_committed(
         &mut self,
         poll: Range<Moment>,
@@ -378,22 +557,38 @@ impl Reads {
         outbox: &mut Outbox,
     ) -> Vec<TopicPartition> {
         let is_newer = |(name, offset): &&(TopicPartition, i64)| {
-            let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_VISIBLE_AFTER);
+            let read = self
+                .all
+                .get(name)
+                .filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_VISIBLE_AFTER);
             read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
         };
-        let commit = Commit { group: group.to_owned(), offsets: offsets.iter().filter(is_newer).cloned().collect(), transaction: None };
-        let advanced =
-            commit.offsets.iter().filter(|(name, offset)| self.all[name].backlog.committed.is_some_and(|before| before < *offset));
+        let commit = Commit {
+            group: group.to_owned(),
+            offsets: offsets.iter().filter(is_newer).cloned().collect(),
+            transaction: None,
+        };
+        let advanced = commit.offsets.iter().filter(|(name, offset)| {
+            self.all[name]
+                .backlog
+                .committed
+                .is_some_and(|before| before < *offset)
+        });
         let advanced = advanced.map(|(name, _)| name.clone()).collect();
         self.committed(poll.end, &commit, Committer::default(), outbox);
         advanced
     }
 
-    /// Positions belong to a topic ID. Returns whether this one is the latest; a broker can still report that of a deleted topic.
+    /// Positions belong to a topic ID. Returns whether this one is the latest; a broker can still
+    /// report that of a deleted topic.
     fn follow_topic(&mut self, topic: &TopicName, id: TopicId) -> bool {
         let ids = self.topic_ids.entry(topic.clone()).or_default();
         if !ids.contains(&id) {
-            for (_, read) in self.all.iter_mut().filter(|(name, _)| name.topic == *topic && !ids.is_empty()) {
+            for (_, read) in self
+                .all
+                .iter_mut()
+                .filter(|(name, _)| name.topic == *topic && !ids.is_empty())
+            {
                 read.rewinds = Rewinds::of_recreated_topic();
                 read.attempted = None;
                 if !read.backlog.recreated() {
@@ -414,27 +609,56 @@ impl Reads {
                 continue;
             }
             if self.includes(topic) && *partitions > 0 && self.inputs.insert(topic.clone()) {
-                outbox.event(at, AppEvent::Input { topic: topic.clone() });
+                outbox.event(
+                    at,
+                    AppEvent::Input {
+                        topic: topic.clone(),
+                    },
+                );
             }
-            let Some(count) = self.subscribed.get_mut(topic) else { continue };
+            let Some(count) = self.subscribed.get_mut(topic) else {
+                continue;
+            };
             let known = count.replace(count.unwrap_or(0).max(*partitions));
             for index in known.unwrap_or(0)..*partitions {
-                let partition = TopicPartition { topic: topic.clone(), partition: PartitionIndex(index as i32) };
+                let partition = TopicPartition {
+                    topic: topic.clone(),
+                    partition: PartitionIndex(index as i32),
+                };
                 self.read(&partition).backlog.is_new = known.is_some();
                 if known.is_some() {
                     outbox.group(at, GroupEvent::PartitionAdded { partition });
                 }
             }
         }
-        let ends: BTreeMap<_, _> = poll.offsets.iter().map(|(name, offsets)| (name, *offsets)).collect_tree();
-        for (name, read) in self.all.iter_mut().filter(|(name, _)| !outdated.contains(&name.topic)) {
-            let Some(&LogOffsets { start, high_watermark, last_stable }) = ends.get(name) else {
+        let ends: BTreeMap<_, _> = poll
+            .offsets
+            .iter()
+            .map(|(name, offsets)| (name, *offsets))
+            .collect_tree();
+        for (name, read) in self
+            .all
+            .iter_mut()
+            .filter(|(name, _)| !outdated.contains(&name.topic))
+        {
+            let Some(&LogOffsets {
+                start,
+                high_watermark,
+                last_stable,
+            }) = ends.get(name)
+            else {
                 // A broker that does not know a partition yet does not overrule its leader.
-                let is_missing = poll.topics.iter().any(|(topic, _, count)| *topic == name.topic && *count <= name.partition.0 as usize);
+                let is_missing = poll.topics.iter().any(|(topic, _, count)| {
+                    *topic == name.topic && *count <= name.partition.0 as usize
+                });
                 read.is_deleted = is_missing && read.backlog.end(at).is_none();
                 continue;
             };
-            let end = if self.reads_committed { last_stable } else { high_watermark };
+            let end = if self.reads_committed {
+                last_stable
+            } else {
+                high_watermark
+            };
             let was_unavailable = read.backlog.end(at).is_none();
             read.backlog.observe_end(at, start, end);
             read.jumps.observe_log_start(at, start.unwrap_or(0));
@@ -445,11 +669,20 @@ impl Reads {
             } else if !read.backlog.has_work() {
                 read.blocked_until = at;
             }
-            if let Some((_, since)) = read.blocked.take_if(|(stable, _)| *stable != end || end == high_watermark) {
+            if let Some((_, since)) = read
+                .blocked
+                .take_if(|(stable, _)| *stable != end || end == high_watermark)
+            {
                 // Short waits behind a transaction are usual, and only their maximum is kept.
                 let for_us = at.micros_from(since);
                 if at.since(since) >= LONG_BLOCK {
-                    outbox.group(at, GroupEvent::Blocked { partition: name.clone(), for_us });
+                    outbox.group(
+                        at,
+                        GroupEvent::Blocked {
+                            partition: name.clone(),
+                            for_us,
+                        },
+                    );
                 } else {
                     self.sample.blocked_us = self.sample.blocked_us.max(for_us);
                 }
@@ -475,13 +708,20 @@ impl Reads {
         }
     }
 
-    /// Whether a partition of this instance has waited for about that long, without a failed request.
+    /// Whether a partition of this instance has waited for about that long, without a failed
+    /// request.
     pub(super) fn has_stalled_for(&self, now: Moment, instance: u32, time: Duration) -> bool {
-        self.all.values().filter(|read| read.is_read_by(instance) && !read.is_failing).any(|read| {
-            let allowed = read.allowed(&self.profile);
-            let waited = read.wait.since.map(|since| now.since(since.max(read.wait.allowed_from)));
-            waited.is_some_and(|waited| waited > allowed && waited.abs_diff(time) <= allowed)
-        })
+        self.all
+            .values()
+            .filter(|read| read.is_read_by(instance) && !read.is_failing)
+            .any(|read| {
+                let allowed = read.allowed(&self.profile);
+                let waited = read
+                    .wait
+                    .since
+                    .map(|since| now.since(since.max(read.wait.allowed_from)));
+                waited.is_some_and(|waited| waited > allowed && waited.abs_diff(time) <= allowed)
+            })
     }
 
     pub(super) fn has_inputs(&self) -> bool {
@@ -493,6 +733,8 @@ impl Reads {
     }
 
     pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = Duration> {
-        self.all.values().filter_map(move |read| Some(now.since(read.wait.stalled_since(now, read.allowed(&self.profile))?)))
+        self.all.values().filter_map(move |read| {
+            Some(now.since(read.wait.stalled_since(now, read.allowed(&self.profile))?))
+        })
     }
 }

@@ -1,9 +1,11 @@
 //! Counts the records that a broker has rejected and that the application never sent again. Pure.
 //!
-//! A record is identified by its key and value, so a split batch and the application's own retry count as sent again. So does any
-//! later record with the same content, which makes the count a lower bound. The records of a transaction end with its abort instead.
+//! A record is identified by its key and value, so a split batch and the application's own retry
+//! count as sent again. So does any later record with the same content, which makes the count a
+//! lower bound. The records of a transaction end with its abort instead.
 //!
-//! A leader can also reject a batch after it has appended it. Such records count once another batch is acknowledged at their offsets.
+//! A leader can also reject a batch after it has appended it. Such records count once another batch
+//! is acknowledged at their offsets.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -41,15 +43,21 @@ struct PartitionWrites {
     sent_at: Moment,
     /// The last run of consecutive acknowledged offsets.
     acknowledged: Range<i64>,
-    /// The offsets of batches that were appended and then rejected, and that no acknowledged batch has taken since.
+    /// The offsets of batches that were appended and then rejected, and that no acknowledged batch
+    /// has taken since.
     maybe_in_log: Vec<Range<i64>>,
 }
 
 impl PartitionWrites {
     fn acknowledge(&mut self, offsets: Range<i64>) {
-        let start = if offsets.start == self.acknowledged.end { self.acknowledged.start } else { offsets.start };
+        let start = if offsets.start == self.acknowledged.end {
+            self.acknowledged.start
+        } else {
+            offsets.start
+        };
         self.acknowledged = start..offsets.end;
-        // A log is truncated by whole batches, so one reused offset shows that the whole batch is gone.
+        // A log is truncated by whole batches, so one reused offset shows that the whole batch is
+        // gone.
         self.maybe_in_log.retain(|batch| !overlaps(batch, &offsets));
     }
 }
@@ -73,15 +81,33 @@ impl Rejections {
             self.records.remove(record);
         }
         for (partition, _) in &produce.batches {
-            self.partitions.entry(partition.clone()).or_default().sent_at = at;
+            self.partitions
+                .entry(partition.clone())
+                .or_default()
+                .sent_at = at;
         }
     }
 
-    pub(super) fn response(&mut self, (sent_at, at): (Moment, Moment), instance: u32, produce: &Produce, reply: &Reply) {
-        let (None, Content::Partitions(replies)) = (&produce.transaction, &reply.content) else { return };
-        let batches: FxHashMap<_, _> = produce.batches.iter().map(|(partition, batch)| (partition, batch)).collect();
+    pub(super) fn response(
+        &mut self,
+        (sent_at, at): (Moment, Moment),
+        instance: u32,
+        produce: &Produce,
+        reply: &Reply,
+    ) {
+        let (None, Content::Partitions(replies)) = (&produce.transaction, &reply.content) else {
+            return;
+        };
+        let batches: FxHashMap<_, _> = produce
+            .batches
+            .iter()
+            .map(|(partition, batch)| (partition, batch))
+            .collect();
         for result in replies {
-            let (Some(batch), Some(writes)) = (batches.get(&result.partition), self.partitions.get_mut(&result.partition)) else {
+            let (Some(batch), Some(writes)) = (
+                batches.get(&result.partition),
+                self.partitions.get_mut(&result.partition),
+            ) else {
                 continue;
             };
             let offsets_from = |base: i64| base..base.saturating_add(batch.records.into());
@@ -91,8 +117,9 @@ impl Rejections {
                 }
                 continue;
             };
-            // Some clients retry after their timeout without closing the connection. The proxy recognises records only once they have
-            // been rejected, so it would have missed that retry.
+            // Some clients retry after their timeout without closing the connection. The proxy
+            // recognises records only once they have been rejected, so it would have missed that
+            // retry.
             let may_be_resent = writes.sent_at.since(sent_at) >= RESOLUTION;
             if result.rejected.is_empty() || may_be_resent {
                 continue;
@@ -107,23 +134,34 @@ impl Rejections {
                 writes.maybe_in_log.push(offsets.clone());
             }
             if let Some(message) = reply.message(code) {
-                self.messages.entry(code).or_insert_with(|| one_line(message).into());
+                self.messages
+                    .entry(code)
+                    .or_insert_with(|| one_line(message).into());
             }
             let is_final = !code.is_retriable() && result.to_resend().is_empty();
-            let rejection = Rejection { at, instance, partition: result.partition.clone(), code, is_final, appended };
+            let rejection = Rejection {
+                at,
+                instance,
+                partition: result.partition.clone(),
+                code,
+                is_final,
+                appended,
+            };
             for record in &result.rejected {
                 self.records.insert(*record, rejection.clone());
             }
         }
     }
 
-    /// A process that a step or the end of the run has stopped might still have retried, unless it had written later records.
+    /// A process that a step or the end of the run has stopped might still have retried, unless it
+    /// had written later records.
     pub(super) fn ended(&mut self, instance: &Instance, is_planned: bool) {
         self.records.retain(|_, one| {
             if one.instance != instance.index {
                 return true;
             }
-            one.is_final |= !is_planned || instance.has_written_after(&one.partition, one.at + RESOLUTION);
+            one.is_final |=
+                !is_planned || instance.has_written_after(&one.partition, one.at + RESOLUTION);
             one.is_final
         });
     }
@@ -131,7 +169,17 @@ impl Rejections {
     /// Only the end of the run shows that a record is never sent again.
     pub(super) fn report(&mut self, now: Moment, outbox: &mut Outbox) {
         let mut sums: BTreeMap<ErrorCode, (u64, Moment, Moment)> = BTreeMap::new();
-        for (_, Rejection { at, code, partition, appended, .. }) in self.records.drain() {
+        for (
+            _,
+            Rejection {
+                at,
+                code,
+                partition,
+                appended,
+                ..
+            },
+        ) in self.records.drain()
+        {
             if let (Some(offsets), Some(writes)) = (appended, self.partitions.get(&partition))
                 && writes.maybe_in_log.contains(&offsets)
             {
@@ -148,7 +196,10 @@ impl Rejections {
                 outcome: "failed".to_owned(),
                 kind: code.exception_class().to_owned(),
                 code: Some(code.0),
-                text: self.messages.remove(&code).unwrap_or_else(|| code.default_message().to_owned()),
+                text: self
+                    .messages
+                    .remove(&code)
+                    .unwrap_or_else(|| code.default_message().to_owned()),
                 count,
                 first_us: absolute_us(first),
                 last_us: absolute_us(last),

@@ -1,4 +1,5 @@
-//! How long an application usually takes for its next step: a commit, a Fetch request or a write. Pure.
+//! How long an application usually takes for its next step: a commit, a Fetch request or a write.
+//! Pure.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use super::timing::RESOLUTION;
 const SAMPLES_MIN: u32 = 8;
 /// This many waits can be the rest of an interval that began before there was input.
 const PARTIAL_INTERVALS: u32 = 2;
-/// An interval can exceed the application's usual one by half before it is a stall: timers drift, and batches vary.
+/// An interval can exceed the application's usual one by half before it is a stall: timers drift,
+/// and batches vary.
 const SLACK: f64 = 1.5;
 /// Waits that add up to less belong to a single burst.
 const REGULAR_FOR: Duration = RESOLUTION;
@@ -17,7 +19,8 @@ const JITTER: Duration = RESOLUTION;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rhythm {
-    /// The first wait. It counts even if it was disturbed: a slow application may never have an undisturbed one.
+    /// The first wait. It counts even if it was disturbed: a slow application may never have an
+    /// undisturbed one.
     first: Option<Duration>,
     samples: u32,
     total: Duration,
@@ -25,7 +28,8 @@ pub(super) struct Rhythm {
     top: [Duration; 2],
     /// The longest interval that its timer may have, if that began before there was input.
     longest_possible: Duration,
-    /// The same, if it began before the application had joined its group. The first whole intervals overrule it.
+    /// The same, if it began before the application had joined its group. The first whole intervals
+    /// overrule it.
     from_start_up: Duration,
 }
 
@@ -36,7 +40,10 @@ impl Rhythm {
         } else if is_undisturbed {
             self.samples = self.samples.saturating_add(1);
             self.total += wait;
-            self.top = [self.top[0].max(wait), self.top[1].max(wait.min(self.top[0]))];
+            self.top = [
+                self.top[0].max(wait),
+                self.top[1].max(wait.min(self.top[0])),
+            ];
         }
     }
 
@@ -58,8 +65,9 @@ impl Rhythm {
         self.is_settled() && self.total.saturating_sub(self.top[0]) >= REGULAR_FOR
     }
 
-    /// The longest wait that is not a stall. A long wait that occurred once is a stall; one that recurs is normal for the application.
-    /// `assumed` is the minimum interval while there are few samples.
+    /// The longest wait that is not a stall. A long wait that occurred once is a stall; one that
+    /// recurs is normal for the application. `assumed` is the minimum interval while there are few
+    /// samples.
     pub(super) fn allowed(&self, assumed: Duration) -> Duration {
         let usual = if self.is_settled() {
             self.top[1]
@@ -73,11 +81,17 @@ impl Rhythm {
 
     /// The mean of the undisturbed waits, or the first wait if there is no other.
     pub(super) fn mean(&self) -> Duration {
-        self.total.checked_div(self.samples).or(self.first).unwrap_or_default()
+        self.total
+            .checked_div(self.samples)
+            .or(self.first)
+            .unwrap_or_default()
     }
 
     /// The longest wait that the application has ended by itself.
     pub(super) fn longest(&self) -> Duration {
-        self.first.unwrap_or_default().max(self.top[0]).max(self.longest_possible)
+        self.first
+            .unwrap_or_default()
+            .max(self.top[0])
+            .max(self.longest_possible)
     }
 }

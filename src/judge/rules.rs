@@ -1,4 +1,5 @@
-//! The tracker's handling of `[[rule]]`: the phase of each request, the recovery from each firing, and the trace around it.
+//! The tracker's handling of `[[rule]]`: the phase of each request, the recovery from each firing,
+//! and the trace around it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::record::apps::{AppEvent, Exchange, Firing, Point};
 
 /// While a rule's action runs, the run is extended by this much at a time.
 const ACTION_WAIT: Duration = Duration::from_secs(5);
-/// The first process starts for this long after its first progress, so that its usual interval is known before a later rule fires.
+/// The first process starts for this long after its first progress, so that its usual interval is
+/// known before a later rule fires.
 const START_UP_TIME: Duration = Duration::from_millis(1_500);
 /// A later process starts for this long after its first progress.
 const RESTART_TIME: Duration = Duration::from_millis(300);
@@ -33,10 +35,12 @@ const WRITER_ACTIVE_FOR: Duration = Duration::from_millis(2_500);
 const TRACED_BEFORE_MAX: usize = 8;
 const TRACED_AFTER_MAX: usize = 60;
 
-/// Later firings of a rule are only counted. One that fires on every request would otherwise never let the run end.
+/// Later firings of a rule are only counted. One that fires on every request would otherwise never
+/// let the run end.
 const FIRINGS_MAX: u64 = 100;
 
-/// The first and the second request of an API in a phase are reported as points where a rule can fire.
+/// The first and the second request of an API in a phase are reported as points where a rule can
+/// fire.
 const OCCURRENCES_MAX: u8 = 2;
 
 /// Per-process state.
@@ -69,13 +73,22 @@ pub(super) struct Rules {
 impl Rules {
     /// When the last fault ended, unless the application has worked since.
     pub(super) fn interrupted_since(&self) -> Option<Moment> {
-        if self.is_interrupted { self.last.map(|(_, ended)| ended) } else { None }
+        if self.is_interrupted {
+            self.last.map(|(_, ended)| ended)
+        } else {
+            None
+        }
     }
 
     /// A firing counts as a step: the recovery phase begins again after it.
     pub(super) fn ending(&self, ending: Ending, now: Moment) -> Ending {
-        let steps_ended = self.last.map_or(ending.steps_ended, |(_, ended)| ended.min(now).max(ending.steps_ended));
-        Ending { steps_ended, planned: steps_ended + ending.planned.since(ending.steps_ended) }
+        let steps_ended = self.last.map_or(ending.steps_ended, |(_, ended)| {
+            ended.min(now).max(ending.steps_ended)
+        });
+        Ending {
+            steps_ended,
+            planned: steps_ended + ending.planned.since(ending.steps_ended),
+        }
     }
 
     pub(super) fn has_fired(&self) -> bool {
@@ -86,10 +99,18 @@ impl Rules {
         self.running_actions > 0
     }
 
-    /// Until when the run waits for an action, for the recovery phase after a firing, or for the rules that can still fire.
-    pub(super) fn awaited_until(&self, now: Moment, steps: Ending, has_process: bool) -> Option<Moment> {
+    /// Until when the run waits for an action, for the recovery phase after a firing, or for the
+    /// rules that can still fire.
+    pub(super) fn awaited_until(
+        &self,
+        now: Moment,
+        steps: Ending,
+        has_process: bool,
+    ) -> Option<Moment> {
         let planned = self.ending(steps, now).planned;
-        let for_firing = self.may_fire_until(steps.steps_ended).filter(|until| *until > now && has_process && !self.is_interrupted);
+        let for_firing = self
+            .may_fire_until(steps.steps_ended)
+            .filter(|until| *until > now && has_process && !self.is_interrupted);
         if self.is_acting() {
             Some(now + ACTION_WAIT)
         } else if now < planned && self.has_fired() {
@@ -100,35 +121,74 @@ impl Rules {
     }
 
     fn may_fire_until(&self, steps_ended: Moment) -> Option<Moment> {
-        let has_fired = |name: &String| self.specs.iter().zip(&self.fired).any(|(spec, fired)| spec.name == *name && *fired > 0);
-        let is_pending = |(spec, fired): &(&RuleSpec, &u64)| {
-            let is_past = spec.fault.phase.is_some_and(|phase| phase < ClientPhase::Transaction && phase != ClientPhase::Rebalance);
-            **fired < spec.fault.times.min(FIRINGS_MAX) && !is_past && spec.after.as_ref().is_none_or(has_fired)
+        let has_fired = |name: &String| {
+            self.specs
+                .iter()
+                .zip(&self.fired)
+                .any(|(spec, fired)| spec.name == *name && *fired > 0)
         };
-        let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within + spec.fault.wait()).max()?;
+        let is_pending = |(spec, fired): &(&RuleSpec, &u64)| {
+            let is_past = spec.fault.phase.is_some_and(|phase| {
+                phase < ClientPhase::Transaction && phase != ClientPhase::Rebalance
+            });
+            **fired < spec.fault.times.min(FIRINGS_MAX)
+                && !is_past
+                && spec.after.as_ref().is_none_or(has_fired)
+        };
+        let within = self
+            .specs
+            .iter()
+            .zip(&self.fired)
+            .filter(is_pending)
+            .map(|(spec, _)| spec.within + spec.fault.wait())
+            .max()?;
         Some(steps_ended.max(self.recovered_at) + within)
     }
 }
 
 impl Tracker {
     pub(super) fn follow_rules(&mut self, at: Moment) {
-        let Some(specs) = self.settings.rules.clone() else { return };
-        self.rules = Rules { fired: vec![0; specs.len()], specs, is_on: true, ..Rules::default() };
+        let Some(specs) = self.settings.rules.clone() else {
+            return;
+        };
+        self.rules = Rules {
+            fired: vec![0; specs.len()],
+            specs,
+            is_on: true,
+            ..Rules::default()
+        };
         self.report_rules(at);
     }
 
     pub(super) fn report_rules(&mut self, at: Moment) {
         for (spec, &fired) in self.rules.specs.iter().zip(&self.rules.fired) {
-            self.outbox.event(at, AppEvent::Rule { name: spec.name.clone(), description: spec.fault.to_string(), fired });
+            self.outbox.event(
+                at,
+                AppEvent::Rule {
+                    name: spec.name.clone(),
+                    description: spec.fault.to_string(),
+                    fired,
+                },
+            );
         }
     }
 
     pub(crate) fn phase(&self, now: Moment, index: u32) -> ClientPhase {
-        let Some(instance) = self.instances.get(&index) else { return ClientPhase::StartUp };
-        let start_up = if instance.process == 0 { START_UP_TIME } else { RESTART_TIME };
+        let Some(instance) = self.instances.get(&index) else {
+            return ClientPhase::StartUp;
+        };
+        let start_up = if instance.process == 0 {
+            START_UP_TIME
+        } else {
+            RESTART_TIME
+        };
         if !instance.is_up() || self.liveness.is_concluded {
             ClientPhase::Shutdown
-        } else if instance.lifetime.first_progress.is_none_or(|first| now.since(first) < start_up) {
+        } else if instance
+            .lifetime
+            .first_progress
+            .is_none_or(|first| now.since(first) < start_up)
+        {
             ClientPhase::StartUp
         } else if instance.is_rebalancing(now) {
             ClientPhase::Rebalance
@@ -148,7 +208,10 @@ impl Tracker {
         {
             let known = &mut self.instance(index).lifetime.member;
             let is_static = member.is_static || known.as_ref().is_some_and(|known| known.is_static);
-            *known = (!member.member.is_empty()).then(|| Membership { is_static, ..member.clone() });
+            *known = (!member.member.is_empty()).then(|| Membership {
+                is_static,
+                ..member.clone()
+            });
         }
         if !call.expects_response {
             self.progressed(call.sent_at, index, call.sent_at, true);
@@ -157,24 +220,49 @@ impl Tracker {
         let nth = rules.occurrences.entry((phase, call.api)).or_default();
         if *nth < OCCURRENCES_MAX {
             *nth += 1;
-            let after = if rules.is_interrupted { rules.last.map(|(rule, _)| rules.specs[rule].name.clone()) } else { None };
+            let after = if rules.is_interrupted {
+                rules.last.map(|(rule, _)| rules.specs[rule].name.clone())
+            } else {
+                None
+            };
             let timeout = match &call.body {
                 Body::Produce(produce) => Some(produce.timeout),
-                Body::Member(member) if member.protocol == GroupProtocol::Classic => member.rebalance_timeout,
+                Body::Member(member) if member.protocol == GroupProtocol::Classic => {
+                    member.rebalance_timeout
+                }
                 _ => None,
             };
             let timeout_ms = timeout.map(|timeout| timeout.as_millis() as u64);
             let api = api_name(call.api);
             let preconditions = call.preconditions.clone();
-            self.outbox.event(call.sent_at, AppEvent::Point(Point { api, phase, nth: (*nth).into(), after, preconditions, timeout_ms }));
+            self.outbox.event(
+                call.sent_at,
+                AppEvent::Point(Point {
+                    api,
+                    phase,
+                    nth: (*nth).into(),
+                    after,
+                    preconditions,
+                    timeout_ms,
+                }),
+            );
         }
     }
 
-    pub(super) fn rules_response(&mut self, at: Moment, index: u32, call: &Call, reply: &Reply, error: Option<ErrorCode>) {
+    pub(super) fn rules_response(
+        &mut self,
+        at: Moment,
+        index: u32,
+        call: &Call,
+        reply: &Reply,
+        error: Option<ErrorCode>,
+    ) {
         if error.is_none() && matches!(&call.body, Body::Member(member) if member.is_leaving) {
             self.instance(index).lifetime.member = None;
         }
-        let has_records = matches!(&reply.content, Content::Partitions(all) if all.iter().any(|one| one.records > 0));
+        let has_records = matches!(
+            &reply.content, Content::Partitions(all) if all.iter().any(|one| one.records > 0)
+        );
         let is_write = match &call.body {
             _ if error.is_some() => return,
             Body::Produce(produce) if produce.transaction.is_none() => true,
@@ -186,16 +274,31 @@ impl Tracker {
     }
 
     fn progressed(&mut self, at: Moment, index: u32, sent_at: Moment, is_write: bool) {
-        self.instance(index).lifetime.first_progress.get_or_insert(at);
+        self.instance(index)
+            .lifetime
+            .first_progress
+            .get_or_insert(at);
         let rules = &mut self.rules;
         if is_write {
             rules.writes = rules.writes.saturating_add(1);
             rules.wrote_at = at;
         }
-        let Some(ended) = rules.interrupted_since().filter(|ended| !rules.is_acting() && sent_at >= *ended + REACTION_TIME) else { return };
+        let Some(ended) = rules
+            .interrupted_since()
+            .filter(|ended| !rules.is_acting() && sent_at >= *ended + REACTION_TIME)
+        else {
+            return;
+        };
         rules.must_write &= !is_write;
-        let is_ready = |one: &Instance| !one.is_running() || (one.lifetime.first_progress.is_some() && one.joining_since.is_none());
-        let mut reads = self.reads.all.values().filter(|read| !read.is_exempt && !read.is_deleted);
+        let is_ready = |one: &Instance| {
+            !one.is_running()
+                || (one.lifetime.first_progress.is_some() && one.joining_since.is_none())
+        };
+        let mut reads = self
+            .reads
+            .all
+            .values()
+            .filter(|read| !read.is_exempt && !read.is_deleted);
         if !rules.must_write
             && self.instances.values().all(is_ready)
             && reads.all(|read| read.received_at > ended || !read.backlog.has_undelivered())
@@ -209,7 +312,9 @@ impl Tracker {
     pub(super) fn fired(&mut self, at: Moment, (instance, node): (u32, BrokerId), rule: usize) {
         let may_be_silent = self.may_be_silent();
         let rules = &mut self.rules;
-        let Some(spec) = rules.specs.get(rule).map(|spec| &spec.fault) else { return };
+        let Some(spec) = rules.specs.get(rule).map(|spec| &spec.fault) else {
+            return;
+        };
         rules.fired[rule] += 1;
         rules.running_actions += u32::from(spec.action.is_outside_proxy());
         if rules.fired[rule] > FIRINGS_MAX {
@@ -217,18 +322,34 @@ impl Tracker {
         }
         let ends = match (spec.action, spec.delay()) {
             (RuleAction::Hold | RuleAction::Delay, Some(time)) => at + time,
-            (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= UNNOTICED_SILENCE => at + silence,
+            (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence))
+                if silence <= UNNOTICED_SILENCE =>
+            {
+                at + silence
+            }
             _ => at + spec.error_delay() + spec.duration(),
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
-        rules.must_write |= rules.writes >= WRITER_REQUESTS && at.since(rules.wrote_at) <= WRITER_ACTIVE_FOR && !may_be_silent;
-        rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
+        rules.must_write |= rules.writes >= WRITER_REQUESTS
+            && at.since(rules.wrote_at) <= WRITER_ACTIVE_FOR
+            && !may_be_silent;
+        rules
+            .occurrences
+            .retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
         for (at, exchange) in rules.recent.drain(..) {
             self.outbox.event(at, AppEvent::Exchange(exchange));
         }
         rules.to_trace = TRACED_AFTER_MAX;
-        self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node, earlier_us: 0 }));
+        self.outbox.event(
+            at,
+            AppEvent::Fired(Firing {
+                rule: rules.specs[rule].name.clone(),
+                instance,
+                node,
+                earlier_us: 0,
+            }),
+        );
     }
 
     /// An action on a process or on the cluster is over.
@@ -241,12 +362,24 @@ impl Tracker {
         }
         self.reads.profile.disturbed_at = self.reads.profile.disturbed_at.max(at);
         if let Err(why) = outcome {
-            self.emit_once(at, AppEvent::RuleFailed { rule: self.rules.specs[rule].name.clone(), why });
+            self.emit_once(
+                at,
+                AppEvent::RuleFailed {
+                    rule: self.rules.specs[rule].name.clone(),
+                    why,
+                },
+            );
         }
     }
 
     /// `response` is `None` if there was none, and otherwise its error.
-    pub(super) fn trace(&mut self, at: Moment, (instance, node): (u32, BrokerId), call: &Call, response: Option<Option<ErrorCode>>) {
+    pub(super) fn trace(
+        &mut self,
+        at: Moment,
+        (instance, node): (u32, BrokerId),
+        call: &Call,
+        response: Option<Option<ErrorCode>>,
+    ) {
         let exchange = Exchange {
             instance,
             node,
@@ -279,16 +412,32 @@ impl Tracker {
     /// The group member of an instance's last process, unless it has left.
     pub(crate) fn member(&self, index: u32) -> Option<Membership> {
         let member = self.instances.get(&index)?.lifetime.member.clone();
-        member.filter(|member| matches!(member.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
+        member.filter(|member| {
+            matches!(
+                member.protocol,
+                GroupProtocol::Classic | GroupProtocol::Consumer
+            )
+        })
     }
 
     /// The last time at which a member was giving up or receiving partitions.
     pub(crate) fn rebalanced_at(&self, now: Moment) -> Moment {
-        self.running().map(|one| if one.is_rebalancing(now) { now } else { one.rebalancing_until }).max().unwrap_or_default()
+        self.running()
+            .map(|one| {
+                if one.is_rebalancing(now) {
+                    now
+                } else {
+                    one.rebalancing_until
+                }
+            })
+            .max()
+            .unwrap_or_default()
     }
 
     pub(crate) fn has_progressed(&self, index: u32) -> bool {
-        self.instances.get(&index).is_some_and(|instance| instance.lifetime.first_progress.is_some())
+        self.instances
+            .get(&index)
+            .is_some_and(|instance| instance.lifetime.first_progress.is_some())
     }
 
     pub(crate) fn is_closed(&self) -> bool {

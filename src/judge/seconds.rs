@@ -58,16 +58,28 @@ impl WireMetrics {
         *self.requests.entry((instance, api)).or_default() += 1;
     }
 
-    pub(super) fn acknowledged(&mut self, partition: PartitionIndex, records: u32, round_trip: Duration) {
+    pub(super) fn acknowledged(
+        &mut self,
+        partition: PartitionIndex,
+        records: u32,
+        round_trip: Duration,
+    ) {
         self.totals.ok += u64::from(records);
-        self.round_trips.record_n(round_trip.as_micros() as u64, records);
-        self.partitions_used = self.partitions_used.max(partition.0.unsigned_abs().saturating_add(1));
+        self.round_trips
+            .record_n(round_trip.as_micros() as u64, records);
+        self.partitions_used = self
+            .partitions_used
+            .max(partition.0.unsigned_abs().saturating_add(1));
     }
 }
 
 impl Tracker {
     pub(super) fn emit_once(&mut self, at: Moment, event: AppEvent) {
-        let same_kind = self.metrics.written.iter().filter(|known| std::mem::discriminant(*known) == std::mem::discriminant(&event));
+        let same_kind = self
+            .metrics
+            .written
+            .iter()
+            .filter(|known| std::mem::discriminant(*known) == std::mem::discriminant(&event));
         if same_kind.count() < DISTINCT_MAX && !self.metrics.written.contains(&event) {
             self.metrics.written.push(event.clone());
             self.outbox.event(at, event);
@@ -77,7 +89,13 @@ impl Tracker {
     pub(super) fn uses(&mut self, at: Moment, topic: &TopicName) {
         if !self.metrics.topics.contains(topic) {
             self.metrics.topics.insert(topic.clone());
-            self.outbox.event(at, AppEvent::Topic { topic: topic.clone(), is_output: false });
+            self.outbox.event(
+                at,
+                AppEvent::Topic {
+                    topic: topic.clone(),
+                    is_output: false,
+                },
+            );
         }
     }
 
@@ -85,47 +103,89 @@ impl Tracker {
         if !self.metrics.outputs.contains(topic) {
             self.metrics.outputs.insert(topic.clone());
             self.metrics.topics.insert(topic.clone());
-            self.outbox.event(at, AppEvent::Topic { topic: topic.clone(), is_output: true });
+            self.outbox.event(
+                at,
+                AppEvent::Topic {
+                    topic: topic.clone(),
+                    is_output: true,
+                },
+            );
         }
     }
 
     pub(super) fn injected(&mut self, at: Moment, index: u32, duration: Duration) {
         self.instance(index).counts.injected_faults += 1;
-        self.instance(index).counts.short_delays += u64::from(!duration.is_zero() && duration < SHORT_DELAY);
+        self.instance(index).counts.short_delays +=
+            u64::from(!duration.is_zero() && duration < SHORT_DELAY);
         self.instance(index).interrupt(at);
         self.reads.profile.disturbed_at = at + duration;
         if at + duration > self.metrics.injected_until + INJECTION_INTERVAL {
             self.metrics.injected_until = at + duration;
-            self.outbox.event(at, AppEvent::Injected { for_us: duration.as_micros() as i64, error: None });
+            self.outbox.event(
+                at,
+                AppEvent::Injected {
+                    for_us: duration.as_micros() as i64,
+                    error: None,
+                },
+            );
         }
     }
 
     pub(super) fn injected_error(&mut self, at: Moment, code: i16) {
-        if self.metrics.injected_errors.get(&code).is_none_or(|last| at.since(*last) > INJECTION_INTERVAL) {
+        if self
+            .metrics
+            .injected_errors
+            .get(&code)
+            .is_none_or(|last| at.since(*last) > INJECTION_INTERVAL)
+        {
             self.metrics.injected_errors.insert(code, at);
-            self.outbox.event(at, AppEvent::Injected { for_us: 0, error: Some(code) });
+            self.outbox.event(
+                at,
+                AppEvent::Injected {
+                    for_us: 0,
+                    error: Some(code),
+                },
+            );
         }
     }
 
     /// A verifiable-client line has reported the outcome of a record.
     pub(super) fn reported(&mut self, index: u32, is_acknowledged: bool) {
         let instance = instance_of(&mut self.instances, index);
-        *(if is_acknowledged { &mut instance.counts.reported_acknowledged } else { &mut instance.counts.reported_failed }) += 1;
+        *(if is_acknowledged {
+            &mut instance.counts.reported_acknowledged
+        } else {
+            &mut instance.counts.reported_failed
+        }) += 1;
         self.metrics.totals.failed += u64::from(!is_acknowledged);
         self.metrics.totals.sent += u64::from(!is_acknowledged);
     }
 
     /// The value is a payload, so only the audit gets it, and the history does not.
-    pub(crate) fn report(&mut self, at: Moment, index: u32, (topic, value): (TopicName, Option<&str>), is_acknowledged: bool) {
+    pub(crate) fn report(
+        &mut self,
+        at: Moment,
+        index: u32,
+        (topic, value): (TopicName, Option<&str>),
+        is_acknowledged: bool,
+    ) {
         self.apply(at, super::Input::Reported(index, is_acknowledged));
         let generation = self.instance(index).generation;
         if let Some((claims, value)) = self.claims.as_mut().zip(value) {
-            claims.reported(index << 16 | generation & 0xffff, topic, value, is_acknowledged);
+            claims.reported(
+                index << 16 | generation & 0xffff,
+                topic,
+                value,
+                is_acknowledged,
+            );
         }
     }
 
     pub(crate) fn state(&self, index: u32) -> ProcessState {
-        self.instances.get(&index).and_then(|instance| instance.state).unwrap_or(ProcessState::Exited)
+        self.instances
+            .get(&index)
+            .and_then(|instance| instance.state)
+            .unwrap_or(ProcessState::Exited)
     }
 
     pub(crate) fn has_ever_connected(&self) -> bool {
@@ -133,7 +193,9 @@ impl Tracker {
     }
 
     pub(crate) fn has_connected(&self, index: u32) -> bool {
-        self.instances.get(&index).is_some_and(|instance| instance.has_connected)
+        self.instances
+            .get(&index)
+            .is_some_and(|instance| instance.has_connected)
     }
 
     pub(super) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
@@ -161,7 +223,14 @@ impl Tracker {
             ProcessState::Stopping => groups::ProcessState::Stopping,
             ProcessState::Exited => groups::ProcessState::Exited,
         };
-        self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: of_member });
+        self.outbox.group(
+            at,
+            GroupEvent::Process {
+                process: instance.process,
+                member: index,
+                state: of_member,
+            },
+        );
         if state == ProcessState::Stopping {
             instance.stopping_at.get_or_insert(at);
             self.reads.stopping(index);
@@ -169,7 +238,13 @@ impl Tracker {
         if state == ProcessState::Paused {
             self.reads.interrupt(index, None, at);
         }
-        self.outbox.event(at, AppEvent::Process { instance: index, state });
+        self.outbox.event(
+            at,
+            AppEvent::Process {
+                instance: index,
+                state,
+            },
+        );
     }
 
     pub(super) fn drivers_finished(&mut self) {
@@ -187,7 +262,8 @@ impl Tracker {
         }
     }
 
-    /// A process that exits with 0 may have had nothing more to send, unless a batch is unacknowledged.
+    /// A process that exits with 0 may have had nothing more to send, unless a batch is
+    /// unacknowledged.
     pub(super) fn exited(&mut self, at: Moment, exit: Exit) {
         let index = exit.instance;
         let is_done = exit.is_done();
@@ -202,7 +278,11 @@ impl Tracker {
         let instance = instance_of(&mut self.instances, index);
         if !self.liveness.is_concluded {
             if is_done || is_open {
-                instance.end_stalls(at, |_, is_waiting| (is_open || is_waiting).then_some(None), &mut self.outbox);
+                instance.end_stalls(
+                    at,
+                    |_, is_waiting| (is_open || is_waiting).then_some(None),
+                    &mut self.outbox,
+                );
             } else {
                 instance.went_down(at, &mut self.outbox);
             }
@@ -216,7 +296,14 @@ impl Tracker {
         instance.state = Some(ProcessState::Exited);
         self.rejections.ended(instance, exit.is_planned);
         self.metrics.totals.indeterminate += instance.end();
-        self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: groups::ProcessState::Exited });
+        self.outbox.group(
+            at,
+            GroupEvent::Process {
+                process: instance.process,
+                member: index,
+                state: groups::ProcessState::Exited,
+            },
+        );
         self.abandon_transactions(at, index);
         self.resends.forget(index);
         self.refetches.forget();
@@ -227,12 +314,15 @@ impl Tracker {
         self.outbox.event(at, AppEvent::Exit(exit));
     }
 
-    /// The load ends: from now on silence and closed connections are expected. An application whose run was cut short has had no grace
-    /// period. A group still has the drain to recover in.
+    /// The load ends: from now on silence and closed connections are expected. An application whose
+    /// run was cut short has had no grace period. A group still has the drain to recover in.
     pub(super) fn close(&mut self, at: Moment) {
         if self.outbox.role == Role::App {
             let has_process = self.has_process();
-            let down = self.instances.values_mut().filter(|instance| !instance.is_up());
+            let down = self
+                .instances
+                .values_mut()
+                .filter(|instance| !instance.is_up());
             for instance in down {
                 instance.stays_down(at, has_process, &mut self.outbox);
             }
@@ -267,26 +357,48 @@ impl Tracker {
         }
     }
 
-    pub(super) fn take_second(&mut self, second: i64, at: Moment, is_refusing: bool) -> GroupService {
+    pub(super) fn take_second(
+        &mut self,
+        second: i64,
+        at: Moment,
+        is_refusing: bool,
+    ) -> GroupService {
         let mut metadata = [0; 3];
         let mut is_served = false;
         for ((index, api), count) in std::mem::take(&mut self.metrics.requests) {
-            self.instance(index).counts.requests.insert(api_name(api), count);
+            self.instance(index)
+                .counts
+                .requests
+                .insert(api_name(api), count);
         }
         let mut established: BTreeMap<u32, u64> = BTreeMap::new();
-        let open = self.connections.values().filter(|connection| connection.is_established).filter_map(|connection| connection.instance);
+        let open = self
+            .connections
+            .values()
+            .filter(|connection| connection.is_established)
+            .filter_map(|connection| connection.instance);
         for index in open {
             *established.entry(index).or_default() += 1;
         }
         for (&index, instance) in &mut self.instances {
             let counts = std::mem::take(&mut instance.counts);
-            let failed_connections_max = std::mem::take(&mut instance.failed_connections).into_values().max().unwrap_or(0);
-            let more = [counts.metadata_requests, counts.metadata_request_bytes, counts.metadata_response_bytes];
+            let failed_connections_max = std::mem::take(&mut instance.failed_connections)
+                .into_values()
+                .max()
+                .unwrap_or(0);
+            let more = [
+                counts.metadata_requests,
+                counts.metadata_request_bytes,
+                counts.metadata_response_bytes,
+            ];
             metadata = std::array::from_fn(|at| metadata[at] + more[at]);
             is_served |= counts.served > 0;
-            let lookups = counts.metadata_requests + counts.requests.get("FindCoordinator").copied().unwrap_or(0);
+            let lookups = counts.metadata_requests
+                + counts.requests.get("FindCoordinator").copied().unwrap_or(0);
             instance.pace.looked_up(at, lookups);
-            if instance.is_up() && instance.state != Some(ProcessState::Paused) || counts != Default::default() {
+            if instance.is_up() && instance.state != Some(ProcessState::Paused)
+                || counts != Default::default()
+            {
                 let established = established.get(&index).copied().unwrap_or(0);
                 self.outbox.event(
                     at,
@@ -306,8 +418,15 @@ impl Tracker {
         self.report_signals(second, at, is_refusing);
         let stalls = self.instances.values().flat_map(|instance| {
             let of_partitions: Vec<Moment> = instance.stalls(at).map(|(_, from, _)| from).collect();
-            let silence = if of_partitions.is_empty() && instance.is_running() { instance.silent_since(at) } else { None };
-            of_partitions.into_iter().chain(silence).map(|from| at.since(from))
+            let silence = if of_partitions.is_empty() && instance.is_running() {
+                instance.silent_since(at)
+            } else {
+                None
+            };
+            of_partitions
+                .into_iter()
+                .chain(silence)
+                .map(|from| at.since(from))
         });
         let mut stalls = Vec::from_iter(stalls);
         if self.instances.values().any(Instance::is_up) {
@@ -335,39 +454,69 @@ impl Tracker {
         if self.outbox.role != Role::App {
             return;
         }
-        let Some(progress) = self.reads.progress(at) else { return };
+        let Some(progress) = self.reads.progress(at) else {
+            return;
+        };
         self.outbox.event(at, AppEvent::Progress(progress));
         if second < -1 {
             return;
         }
         let group = self.groups.describe(self.reads.reads_committed);
         if self.metrics.group.is_none() {
-            self.outbox.group(at, GroupEvent::Formed { group_id: group.id.clone().unwrap_or_default() });
+            self.outbox.group(
+                at,
+                GroupEvent::Formed {
+                    group_id: group.id.clone().unwrap_or_default(),
+                },
+            );
         }
         if self.metrics.group.replace(group.clone()).as_ref() != Some(&group) {
             self.outbox.event(at, AppEvent::Group(group));
         }
     }
 
-    /// The proxy sees no scheduled send times, so there is no response time. A record is due when it is first seen.
-    fn group_second(&mut self, second: i64, [requests, request_bytes, response_bytes]: [u64; 3], stalls: &[Duration]) -> GroupSecond {
+    /// The proxy sees no scheduled send times, so there is no response time. A record is due when
+    /// it is first seen.
+    fn group_second(
+        &mut self,
+        second: i64,
+        [requests, request_bytes, response_bytes]: [u64; 3],
+        stalls: &[Duration],
+    ) -> GroupSecond {
         let metrics = &mut self.metrics;
-        let counts = Totals { due: metrics.totals.sent, ..std::mem::take(&mut metrics.totals) };
-        metrics.in_flight = (metrics.in_flight + counts.sent).saturating_sub(counts.ok + counts.failed + counts.indeterminate);
+        let counts = Totals {
+            due: metrics.totals.sent,
+            ..std::mem::take(&mut metrics.totals)
+        };
+        metrics.in_flight = (metrics.in_flight + counts.sent)
+            .saturating_sub(counts.ok + counts.failed + counts.indeterminate);
         let mut group = GroupSecond {
             group: self.outbox.name.clone(),
             second,
             counts,
             in_flight: metrics.in_flight,
-            metadata_requests: Some((requests > 0).then(|| (UNKNOWN_REASON.to_owned(), requests)).into_iter().collect_tree()),
+            metadata_requests: Some(
+                (requests > 0)
+                    .then(|| (UNKNOWN_REASON.to_owned(), requests))
+                    .into_iter()
+                    .collect_tree(),
+            ),
             metadata_request_bytes: Some(request_bytes),
             metadata_response_bytes: Some(response_bytes),
             partitions_used_max: std::mem::take(&mut metrics.partitions_used),
             stalled_pairs: Some(stalls.len() as u64),
-            stalled_max_ms: Some(stalls.iter().max().map_or(0, |stall| stall.as_millis() as u64)),
+            stalled_max_ms: Some(
+                stalls
+                    .iter()
+                    .max()
+                    .map_or(0, |stall| stall.as_millis() as u64),
+            ),
             ..GroupSecond::default()
         };
-        for (name, histogram) in [("service_ok", &mut metrics.round_trips), ("metadata_round_trip", &mut metrics.metadata_round_trips)] {
+        for (name, histogram) in [
+            ("service_ok", &mut metrics.round_trips),
+            ("metadata_round_trip", &mut metrics.metadata_round_trips),
+        ] {
             // Encoding into memory cannot fail.
             let _ = group.put_histogram(name, histogram);
             histogram.reset();

@@ -55,7 +55,8 @@ pub(crate) enum Why {
     /// Another broker had not applied the change.
     NotApplied,
     NotRefreshed,
-    /// The client used one bootstrap address, and learned the new leader there once that broker was back.
+    /// The client used one bootstrap address, and learned the new leader there once that broker was
+    /// back.
     OneBootstrapAddress,
     /// The client refreshed its metadata only after a request timed out.
     RefreshedOnTimeout,
@@ -74,7 +75,8 @@ pub(crate) enum Why {
     NotAppended,
     /// The client's connections to the leader failed or ended.
     ConnectionsFailed,
-    /// The leader was running, and the client's new connections were closed before their first response.
+    /// The leader was running, and the client's new connections were closed before their first
+    /// response.
     ConnectionsClosed,
     /// With the error, if the fault put one into a response.
     Injected(Option<i16>),
@@ -125,22 +127,28 @@ impl Reason {
         matches!(self.why, Why::Idle | Why::Unobserved | Why::Failing)
     }
 
-    /// Whether it says only what the client or its leader was doing meanwhile. Only another reason may follow "because".
+    /// Whether it says only what the client or its leader was doing meanwhile. Only another reason
+    /// may follow "because".
     pub(crate) fn is_wait_state(self) -> bool {
-        matches!(self.cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled | Cause::NoReadableRecords)
-            || matches!(
-                self.why,
-                Why::SlowCommits
-                    | Why::ConnectionsFailed
-                    | Why::ConnectionsClosed
-                    | Why::Loop(_)
-                    | Why::NoResponse(_)
-                    | Why::LateResponse(_)
-                    | Why::Repeats(..)
-                    | Why::InTransaction
-                    | Why::NoCoordinator
-                    | Why::Reauthenticating
-            )
+        matches!(
+            self.cause,
+            Cause::Unknown
+                | Cause::ApplicationStalled
+                | Cause::FetchStalled
+                | Cause::NoReadableRecords
+        ) || matches!(
+            self.why,
+            Why::SlowCommits
+                | Why::ConnectionsFailed
+                | Why::ConnectionsClosed
+                | Why::Loop(_)
+                | Why::NoResponse(_)
+                | Why::LateResponse(_)
+                | Why::Repeats(..)
+                | Why::InTransaction
+                | Why::NoCoordinator
+                | Why::Reauthenticating
+        )
     }
 }
 
@@ -165,7 +173,11 @@ pub(crate) struct Origin {
 
 impl Origin {
     pub(crate) fn at(node: Option<BrokerId>, time_us: i64) -> Self {
-        Self { node, time_us, is_local: false }
+        Self {
+            node,
+            time_us,
+            is_local: false,
+        }
     }
 }
 
@@ -178,11 +190,17 @@ pub(crate) struct Reason {
 }
 
 pub(crate) const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
-    Reason { cause, layer, node, why }
+    Reason {
+        cause,
+        layer,
+        node,
+        why,
+    }
 }
 
-/// Whether the time from an assignment to the end of a stall was only that of reading the committed offset, and of the first fetch. If the
-/// stall lasted longer, something else delayed the new owner, and the assignment explains none of that time.
+/// Whether the time from an assignment to the end of a stall was only that of reading the committed
+/// offset, and of the first fetch. If the stall lasted longer, something else delayed the new
+/// owner, and the assignment explains none of that time.
 pub(crate) fn is_first_fetch(assigned_us: i64, stall_end_us: i64) -> bool {
     const FIRST_FETCH_US: i64 = 2_000_000;
     stall_end_us - assigned_us <= FIRST_FETCH_US
@@ -205,7 +223,10 @@ impl OutageSegment {
     /// Extends the last segment instead, if this one continues it.
     pub(crate) fn append_to(self, all: &mut Vec<Self>) {
         match all.last_mut() {
-            Some(last) if (last.reason, last.origin.node, last.until_us) == (self.reason, self.origin.node, self.from_us) => {
+            Some(last)
+                if (last.reason, last.origin.node, last.until_us)
+                    == (self.reason, self.origin.node, self.from_us) =>
+            {
                 last.until_us = self.until_us;
             }
             _ => all.push(self),
@@ -214,7 +235,11 @@ impl OutageSegment {
 
     /// The part of it between two times.
     pub(crate) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
-        Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self })
-            .filter(|clipped| clipped.for_us() > 0)
+        Some(Self {
+            from_us: self.from_us.max(from_us),
+            until_us: self.until_us.min(until_us),
+            ..self
+        })
+        .filter(|clipped| clipped.for_us() > 0)
     }
 }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 // Resolution of the observations.
 
-/// A broker that is not overloaded responds within this time, on top of any wait that the request allows.
+/// A broker that is not overloaded responds within this time, on top of any wait that the request
+/// allows.
 pub(crate) const RESPONSE_TIME: Duration = Duration::from_millis(500);
 
-/// Scheduling delays and the time between two polls of the leaders add up to this, so shorter differences prove nothing.
+/// Scheduling delays and the time between two polls of the leaders add up to this, so shorter
+/// differences prove nothing.
 pub(crate) const RESOLUTION: Duration = Duration::from_secs(1);
 
 // Defaults of Kafka and its clients, for the timers that the wire does not show.

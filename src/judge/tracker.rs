@@ -30,7 +30,9 @@ use crate::audit::apps::AppClaims;
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
-use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata};
+use crate::kafka::proxy::{
+    Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata,
+};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::ordering::CollectTree;
@@ -76,11 +78,17 @@ pub(crate) struct Tracker {
 }
 
 pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
-    instances.entry(index).or_insert_with(|| Instance::new(index))
+    instances
+        .entry(index)
+        .or_insert_with(|| Instance::new(index))
 }
 
 fn partitions_of(reply: &Reply) -> &[PartitionReply] {
-    if let Content::Partitions(partitions) = &reply.content { partitions } else { &[] }
+    if let Content::Partitions(partitions) = &reply.content {
+        partitions
+    } else {
+        &[]
+    }
 }
 
 impl Tracker {
@@ -101,7 +109,9 @@ impl Tracker {
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Instance> {
-        self.instances.values().filter(|instance| instance.is_running())
+        self.instances
+            .values()
+            .filter(|instance| instance.is_running())
     }
 
     pub(super) fn has_process(&self) -> bool {
@@ -125,21 +135,44 @@ impl Tracker {
             Input::Name(node, event) => self.report_name(at, *node, *event),
             Input::ResolverLost => self.outbox.event(at, AppEvent::ResolverLost),
             Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
-            Input::Committed { requested_at, group, offsets } => {
-                let outside = self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
+            Input::Committed {
+                requested_at,
+                group,
+                offsets,
+            } => {
+                let outside = self.reads.observe_committed(
+                    *requested_at..at,
+                    group,
+                    offsets,
+                    &mut self.outbox,
+                );
                 self.groups.committed_outside(group, &outside);
             }
-            Input::Group { requested_at, group, found } => self.observe_group((*requested_at, at), group.as_deref(), found.clone()),
+            Input::Group {
+                requested_at,
+                group,
+                found,
+            } => self.observe_group((*requested_at, at), group.as_deref(), found.clone()),
             Input::Process(instance, state) => self.set_state(at, *instance, *state),
-            Input::Reported(instance, is_acknowledged) => self.reported(*instance, *is_acknowledged),
-            Input::Output { instance, lines, error, error_at } => {
+            Input::Reported(instance, is_acknowledged) => {
+                self.reported(*instance, *is_acknowledged)
+            }
+            Input::Output {
+                instance,
+                lines,
+                error,
+                error_at,
+            } => {
                 self.note_output(at, *instance, lines.clone(), error.clone().zip(*error_at));
             }
             Input::Exited(exit) => self.exited(at, exit.clone()),
             Input::Resized(size) => self.resized(at, *size),
             Input::Acted(rule, outcome) => self.acted(at, *rule, outcome.clone()),
             Input::Tick => self.tick(at),
-            Input::Second { second, is_refusing } => self.service = self.take_second(*second, at, *is_refusing),
+            Input::Second {
+                second,
+                is_refusing,
+            } => self.service = self.take_second(*second, at, *is_refusing),
             Input::Awaiting(ending) => self.await_recovery(at, *ending),
             Input::Concluded(ending) => super::checkers::conclude(self, at, *ending),
             Input::Closed => self.close(at),
@@ -150,9 +183,22 @@ impl Tracker {
             Input::GraceExpired(instance, grace) => {
                 let grace_us = grace.as_micros() as i64;
                 let is_at_end = self.closed_at.is_some();
-                self.outbox.event(at, AppEvent::GraceExpired { instance: *instance, grace_us, is_at_end });
+                self.outbox.event(
+                    at,
+                    AppEvent::GraceExpired {
+                        instance: *instance,
+                        grace_us,
+                        is_at_end,
+                    },
+                );
             }
-            Input::Resources(instance, used) => self.outbox.event(at, AppEvent::Resources { instance: *instance, used: *used }),
+            Input::Resources(instance, used) => self.outbox.event(
+                at,
+                AppEvent::Resources {
+                    instance: *instance,
+                    used: *used,
+                },
+            ),
             Input::DriversFinished => self.drivers_finished(),
         }
         self.history.push(at, input);
@@ -162,7 +208,9 @@ impl Tracker {
         let at = call.sent_at;
         self.metrics.count_request(index, call.api);
         self.reads.first_request.get_or_insert(at);
-        connection.in_flight.sent(call, self.groups.rebalance_timeout);
+        connection
+            .in_flight
+            .sent(call, self.groups.rebalance_timeout);
         match self.versions.rejection(connection.node, call) {
             Some(problem) => {
                 connection.rejection.get_or_insert(problem);
@@ -207,17 +255,31 @@ impl Tracker {
         }
         let instance = instance_of(&mut self.instances, index);
         if acks == 0 {
-            instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+            instance.counts.sent_without_acks += batches
+                .iter()
+                .map(|(_, batch)| u64::from(batch.records))
+                .sum::<u64>();
             instance.pace.partition = batches.last().map(|(partition, _)| partition.clone());
             return instance.advanced(at, self.has_backlog, &mut self.outbox);
         }
         if let Some(id) = &produce.transaction {
-            instance.pace.transaction(at, id).partitions.extend(batches.iter().map(|(partition, _)| partition.clone()));
+            instance
+                .pace
+                .transaction(at, id)
+                .partitions
+                .extend(batches.iter().map(|(partition, _)| partition.clone()));
         }
         for (partition, batch) in batches {
-            let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
+            let age_us = (absolute_us(at) + self.epoch_us)
+                .saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
             let is_ignored = self.settings.ignored_topics.contains(&partition.topic);
-            let sent = instance.sent(at, connection.node, (partition, is_ignored), (batch, age_us), &mut self.outbox);
+            let sent = instance.sent(
+                at,
+                connection.node,
+                (partition, is_ignored),
+                (batch, age_us),
+                &mut self.outbox,
+            );
             instance.counts.retried_batches += u64::from(sent.is_retry);
             self.metrics.totals.sent += sent.new_records;
         }
@@ -230,22 +292,50 @@ impl Tracker {
         if !fetch.offsets.is_empty() {
             self.instance(index).left_at = None;
         }
-        connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
-        connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
+        connection
+            .session
+            .retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
+        connection
+            .session
+            .extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
         for (partition, _) in &fetch.offsets {
             self.uses(at, &partition.topic);
         }
-        let Some(instance) = self.instances.get(&index) else { return };
-        let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
+        let Some(instance) = self.instances.get(&index) else {
+            return;
+        };
+        let is_gone = |(index, generation)| {
+            self.instances
+                .get(&index)
+                .is_some_and(|one| one.generation != generation || !one.is_up())
+        };
         for (partition, offset) in &fetch.offsets {
-            let wanted = FetchedPartition { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
-            self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
-            let is_up = |process| self.instances.values().any(|instance| instance.process == process && instance.is_up());
-            self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
+            let wanted = FetchedPartition {
+                partition,
+                offset: *offset,
+                node: connection.node,
+                max_wait: fetch.max_wait,
+            };
+            self.reads
+                .requested(at, &wanted, instance, is_gone, &mut self.outbox);
+            let is_up = |process| {
+                self.instances
+                    .values()
+                    .any(|instance| instance.process == process && instance.is_up())
+            };
+            self.groups
+                .fetches(at, instance.process, partition, is_up, &mut self.outbox);
         }
     }
 
-    pub(super) fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
+    pub(super) fn response(
+        &mut self,
+        at: Moment,
+        index: u32,
+        connection: &mut Connection,
+        (call, reply): (&Call, &Reply),
+        bytes: usize,
+    ) {
         connection.is_established = true;
         // A broker that has been downgraded may serve more than it once advertised.
         if self.versions.rejection(connection.node, call).is_some() {
@@ -254,7 +344,11 @@ impl Tracker {
         }
         self.follow_access(at, connection, call.api);
         let partitions = partitions_of(reply);
-        let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
+        let topics = if let Content::Metadata(topics) = &reply.content {
+            topics.as_slice()
+        } else {
+            &[]
+        };
         let errors = reply
             .error
             .into_iter()
@@ -266,12 +360,20 @@ impl Tracker {
             self.report_unanswered(at, index, connection.node, request, true);
         }
         if let Some(code) = reply.error
-            && matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate))
+            && matches!(
+                ApiKey::try_from(call.api),
+                Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+            )
         {
-            self.report_problem(at, (index, connection.node), ConnectionProblem::Sasl(code.0));
+            self.report_problem(
+                at,
+                (index, connection.node),
+                ConnectionProblem::Sasl(code.0),
+            );
         }
         self.resends.response(at, index, call, reply);
-        self.retries.response(at, index, (call, reply), errors.first().copied());
+        self.retries
+            .response(at, index, (call, reply), errors.first().copied());
         self.refetches.response(call, errors.is_empty());
         if is_for_transaction_coordinator(call) {
             connection.is_of_transactions = true;
@@ -280,25 +382,58 @@ impl Tracker {
         let counts = &mut self.instance(index).counts;
         counts.responses += 1;
         for code in &errors {
-            *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1;
+            *counts
+                .errors
+                .entry(format!(
+                    "{} {}",
+                    api_name(call.api),
+                    ErrorCode(*code).name()
+                ))
+                .or_default() += 1;
         }
-        counts.served += u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
+        counts.served +=
+            u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
         match (&call.body, &reply.content) {
-            (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
+            (Body::Metadata(_), _) => {
+                self.metadata(at, index, connection.node, (call, bytes), topics)
+            }
             (Body::Produce(produce), _) => {
-                self.rejections.response((call.sent_at, at), index, produce, reply);
+                self.rejections
+                    .response((call.sent_at, at), index, produce, reply);
                 self.produced(at, index, connection.node, call.sent_at, produce, reply);
             }
-            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, reply), fetch.max_wait),
+            (Body::Fetch(fetch), _) => {
+                self.fetched(at, index, connection, (call, reply), fetch.max_wait)
+            }
             (_, Content::Capped(apis)) => {
                 for &(api, broker_version, offered_version) in apis {
-                    self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+                    self.emit_once(
+                        at,
+                        AppEvent::Capped(Capped {
+                            api: api_name(api),
+                            broker_version,
+                            offered_version,
+                        }),
+                    );
                 }
             }
             _ => self.coordinator_response(at, index, call, reply, &errors),
         }
-        for (partition, leader) in partitions.iter().filter_map(|partition| Some((&partition.partition, partition.hint?))) {
-            self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
+        for (partition, leader) in partitions
+            .iter()
+            .filter_map(|partition| Some((&partition.partition, partition.hint?)))
+        {
+            self.update_leader(
+                index,
+                partition,
+                KnownLeader {
+                    leader,
+                    at,
+                    by: connection.node,
+                    version: None,
+                },
+                false,
+            );
         }
         if self.rules.is_on {
             let error = errors.first().copied().map(ErrorCode);
@@ -309,10 +444,18 @@ impl Tracker {
 
     fn note_response(&mut self, at: Moment, index: u32, api: i16, errors: &BTreeSet<i16>) {
         let instance = instance_of(&mut self.instances, index);
-        if !errors.iter().any(|code| ErrorCode(*code).is_protocol_step(Some(api))) {
-            instance.responses.insert((api, errors.first().copied()), at);
+        if !errors
+            .iter()
+            .any(|code| ErrorCode(*code).is_protocol_step(Some(api)))
+        {
+            instance
+                .responses
+                .insert((api, errors.first().copied()), at);
         }
-        if matches!(ApiKey::try_from(api), Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)) {
+        if matches!(
+            ApiKey::try_from(api),
+            Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)
+        ) {
             if !errors.is_empty() {
                 instance.pace.rejected(at);
             } else if let Some(from) = instance.pace.prepared(at) {
@@ -320,22 +463,40 @@ impl Tracker {
             }
         }
         // A client can keep requesting a missing topic and still work.
-        if errors.iter().any(|code| ErrorCode(*code) != ErrorCode::CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {
+        if errors
+            .iter()
+            .any(|code| ErrorCode(*code) != ErrorCode::CONCURRENT_TRANSACTIONS)
+            && api != ApiKey::Metadata as i16
+        {
             instance.interrupt(at);
             self.reads.profile.disturbed_at = at;
         }
     }
 
-    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[TopicMetadata]) {
+    fn metadata(
+        &mut self,
+        at: Moment,
+        index: u32,
+        by: BrokerId,
+        (call, bytes): (&Call, usize),
+        topics: &[TopicMetadata],
+    ) {
         let instance = self.instance(index);
         instance.version.0 += 1;
         instance.counts.metadata_response_bytes += bytes as u64;
         let version = Some(instance.version);
-        self.metrics.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
+        self.metrics
+            .metadata_round_trips
+            .record(at.since(call.sent_at).as_micros() as u64);
         self.metadata_ended(at, index, by, call, (bytes, "updated"));
         for topic in topics {
             if topic.error == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
-                self.emit_once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
+                self.emit_once(
+                    at,
+                    AppEvent::UnknownTopic {
+                        topic: topic.name.clone(),
+                    },
+                );
             } else if topic.error.is_some() {
                 continue;
             }
@@ -345,16 +506,33 @@ impl Tracker {
             for &(partition, leader) in &topic.leaders {
                 self.update_leader(
                     index,
-                    &TopicPartition { topic: topic.name.clone(), partition },
-                    KnownLeader { leader, at, by, version },
+                    &TopicPartition {
+                        topic: topic.name.clone(),
+                        partition,
+                    },
+                    KnownLeader {
+                        leader,
+                        at,
+                        by,
+                        version,
+                    },
                     is_new,
                 );
             }
         }
     }
 
-    pub(super) fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
-        let Body::Metadata(topics) = call.body else { return };
+    pub(super) fn metadata_ended(
+        &mut self,
+        at: Moment,
+        index: u32,
+        node: BrokerId,
+        call: &Call,
+        (response_bytes, outcome): (usize, &str),
+    ) {
+        let Body::Metadata(topics) = call.body else {
+            return;
+        };
         let event = Event::MetadataRequest {
             group: self.outbox.name.clone(),
             producer: ProducerIndex(index),
@@ -372,22 +550,53 @@ impl Tracker {
         self.outbox.client_event(at, event);
     }
 
-    fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
-        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox)
-            && self.reads.all.get(partition).is_some_and(|read| read.is_read_by(index))
+    fn update_leader(
+        &mut self,
+        index: u32,
+        partition: &TopicPartition,
+        given: KnownLeader,
+        is_new_topic: bool,
+    ) {
+        if let Some(from) = instance_of(&mut self.instances, index).update_leader(
+            partition,
+            given,
+            is_new_topic,
+            &mut self.outbox,
+        ) && self
+            .reads
+            .all
+            .get(partition)
+            .is_some_and(|read| read.is_read_by(index))
         {
-            self.outbox.client_event(given.at, leader_seen(self.outbox.reader(), partition, from, given, false));
+            self.outbox.client_event(
+                given.at,
+                leader_seen(self.outbox.reader(), partition, from, given, false),
+            );
         }
     }
 
-    fn produced(&mut self, at: Moment, index: u32, node: BrokerId, sent_at: Moment, produce: &Produce, reply: &Reply) {
+    fn produced(
+        &mut self,
+        at: Moment,
+        index: u32,
+        node: BrokerId,
+        sent_at: Moment,
+        produce: &Produce,
+        reply: &Reply,
+    ) {
         let mut records = 0;
         let mut is_progress = false;
-        let replies: FxHashMap<_, _> = partitions_of(reply).iter().map(|reply| (&reply.partition, reply)).collect();
+        let replies: FxHashMap<_, _> = partitions_of(reply)
+            .iter()
+            .map(|reply| (&reply.partition, reply))
+            .collect();
         for sent @ (partition, batch) in &produce.batches {
             let is_own_state = self.is_own_state(&partition.topic);
-            let (error, offset) =
-                replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
+            let (error, offset) = replies
+                .get(partition)
+                .map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| {
+                    (one.error, one.offset)
+                });
             let instance = instance_of(&mut self.instances, index);
             // The broker has the batch already, which clients treat as success.
             if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
@@ -409,11 +618,15 @@ impl Tracker {
             }
             instance.counts.acknowledged += u64::from(batch.records);
             let is_app = self.outbox.role == Role::App;
-            let others = self.instances.values_mut().filter(|other| is_app && other.index != index);
+            let others = self
+                .instances
+                .values_mut()
+                .filter(|other| is_app && other.index != index);
             for other in others {
                 other.replaced(at, partition, &mut self.outbox);
             }
-            self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
+            self.metrics
+                .acknowledged(partition.partition, batch.records, at.since(sent_at));
             if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
                 claims.acknowledged(partition, offset, batch);
             }
@@ -433,14 +646,34 @@ impl Tracker {
         }
     }
 
-    fn fetched(&mut self, at: Moment, index: u32, connection: &Connection, (call, reply): (&Call, &Reply), max_wait: Duration) {
+    fn fetched(
+        &mut self,
+        at: Moment,
+        index: u32,
+        connection: &Connection,
+        (call, reply): (&Call, &Reply),
+        max_wait: Duration,
+    ) {
         let error = reply.error;
         let replies = partitions_of(reply);
-        let since = if is_overdue(call.sent_at + max_wait, at) { at } else { call.sent_at };
-        let has_input =
-            replies.iter().any(|reply| reply.records > 0 && self.reads.all.get(&reply.partition).is_none_or(|read| !read.is_exempt));
+        let since = if is_overdue(call.sent_at + max_wait, at) {
+            at
+        } else {
+            call.sent_at
+        };
+        let has_input = replies.iter().any(|reply| {
+            reply.records > 0
+                && self
+                    .reads
+                    .all
+                    .get(&reply.partition)
+                    .is_none_or(|read| !read.is_exempt)
+        });
         let instance = self.instance(index);
-        let records = replies.iter().map(|reply| reply.records).fold(0, u64::saturating_add);
+        let records = replies
+            .iter()
+            .map(|reply| reply.records)
+            .fold(0, u64::saturating_add);
         instance.counts.fetched += records;
         if has_input {
             instance.pace.received(at);
@@ -448,14 +681,29 @@ impl Tracker {
         // A long poll from before a rebalance does not show that the member reads on.
         let is_from_before_join = instance.joining_since > Some(call.sent_at);
         let is_share = call.api == ApiKey::ShareFetch as i16;
-        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect_tree();
+        let replies: BTreeMap<_, _> = replies
+            .iter()
+            .map(|reply| (&reply.partition, reply))
+            .collect_tree();
         // A later request can have changed the session, and a session can outlive its connection.
-        let others = replies.keys().copied().filter(|partition| !connection.session.contains(partition));
+        let others = replies
+            .keys()
+            .copied()
+            .filter(|partition| !connection.session.contains(partition));
         for partition in connection.session.iter().chain(others) {
             let reply = replies.get(partition).copied();
             match error.or(reply.and_then(|reply| reply.error)) {
-                Some(code) => self.reads.failed(at, connection.node, partition, code, &mut self.outbox),
-                None => self.reads.served((at, since), max_wait, (partition, reply), is_share, &mut self.outbox),
+                Some(code) => {
+                    self.reads
+                        .failed(at, connection.node, partition, code, &mut self.outbox)
+                }
+                None => self.reads.served(
+                    (at, since),
+                    max_wait,
+                    (partition, reply),
+                    is_share,
+                    &mut self.outbox,
+                ),
             }
         }
         if is_from_before_join {
@@ -463,15 +711,26 @@ impl Tracker {
         }
     }
 
-    /// Finds the brokers that have stopped responding, and the records that have waited for too long.
+    /// Finds the brokers that have stopped responding, and the records that have waited for too
+    /// long.
     pub(super) fn tick(&mut self, now: Moment) {
         if self.closed_at.is_some() {
             return;
         }
         for connection in self.connections.values() {
-            let Some((deadline, index)) = connection.in_flight.overdue_since(now).zip(connection.instance) else { continue };
+            let Some((deadline, index)) = connection
+                .in_flight
+                .overdue_since(now)
+                .zip(connection.instance)
+            else {
+                continue;
+            };
             if connection.has_produced {
-                instance_of(&mut self.instances, index).interrupt_route(connection.node, deadline, now);
+                instance_of(&mut self.instances, index).interrupt_route(
+                    connection.node,
+                    deadline,
+                    now,
+                );
             }
             if !connection.session.is_empty() {
                 self.reads.interrupt(index, Some(connection.node), deadline);

@@ -18,19 +18,29 @@ pub(super) struct Transactions {
     counts: TransactionCounts,
     uncommitted: u64,
     commit_unknown: u64,
-    /// By transactional ID: the instance, the end of its process, and the transaction that was open then.
+    /// By transactional ID: the instance, the end of its process, and the transaction that was open
+    /// then.
     left_open: BTreeMap<String, (u32, Moment, Transaction)>,
 }
 
 pub(super) fn is_for_transaction_coordinator(call: &Call) -> bool {
-    let is_by_api = matches!(ApiKey::try_from(call.api), Ok(ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn));
+    let is_by_api = matches!(
+        ApiKey::try_from(call.api),
+        Ok(ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn)
+    );
     is_by_api || matches!(call.body, Body::InitTransactions { .. })
 }
 
 impl Tracker {
     pub(super) fn report_lost_coordinator(&mut self, at: Moment, index: u32) {
         if let Some((node, since)) = self.instance(index).lost_coordinator.take() {
-            self.outbox.event(at, AppEvent::CoordinatorLost { node, for_us: at.micros_from(since) });
+            self.outbox.event(
+                at,
+                AppEvent::CoordinatorLost {
+                    node,
+                    for_us: at.micros_from(since),
+                },
+            );
         }
     }
 
@@ -42,7 +52,10 @@ impl Tracker {
                 self.transaction_timeout = self.transaction_timeout.max(*timeout + ABORT_INTERVAL);
                 self.emit_once(call.sent_at, AppEvent::TransactionalId { id: id.clone() });
             }
-            Body::Commit(Commit { transaction: Some(id), .. }) => _ = instance.pace.transaction(call.sent_at, id),
+            Body::Commit(Commit {
+                transaction: Some(id),
+                ..
+            }) => _ = instance.pace.transaction(call.sent_at, id),
             Body::EndTransaction { id, commits } => {
                 if let Some(open) = instance.pace.transactions.get_mut(id) {
                     open.is_committing = *commits;
@@ -53,7 +66,8 @@ impl Tracker {
         }
     }
 
-    /// The request has succeeded. InitProducerId ends the transaction that an earlier producer has left open.
+    /// The request has succeeded. InitProducerId ends the transaction that an earlier producer has
+    /// left open.
     pub(super) fn transaction_response(&mut self, at: Moment, index: u32, request: &Body) {
         let (id, outcome) = match request {
             Body::EndTransaction { id, commits: true } => (id, Some(TransactionOutcome::Committed)),
@@ -64,7 +78,9 @@ impl Tracker {
         self.transactions.left_open.remove(id);
         let instance = instance_of(&mut self.instances, index);
         let allowed = instance.pace.allowed();
-        if outcome == Some(TransactionOutcome::Committed) && instance.pace.transactions.contains_key(id) {
+        if outcome == Some(TransactionOutcome::Committed)
+            && instance.pace.transactions.contains_key(id)
+        {
             instance.advanced(at, self.has_backlog, &mut self.outbox);
         }
         if let Some(open) = instance.pace.transactions.remove(id) {
@@ -82,24 +98,54 @@ impl Tracker {
         }
     }
 
-    /// Reports the transactions of earlier processes that no coordinator has had a reason to abort yet.
+    /// Reports the transactions of earlier processes that no coordinator has had a reason to abort
+    /// yet.
     pub(super) fn report_open_transactions(&mut self, now: Moment) {
         for (id, (instance, ended, open)) in std::mem::take(&mut self.transactions.left_open) {
-            if !open.is_committing && now < open.since + self.transaction_timeout.saturating_sub(ABORT_INTERVAL) {
+            if !open.is_committing
+                && now < open.since + self.transaction_timeout.saturating_sub(ABORT_INTERVAL)
+            {
                 self.transactions.counts.aborted -= 1;
                 self.transactions.counts.indeterminate += 1;
                 let partitions = Vec::from_iter(open.partitions);
-                self.outbox.event(now, AppEvent::TransactionLeftOpen { instance, id, partitions, for_us: now.micros_from(ended) });
+                self.outbox.event(
+                    now,
+                    AppEvent::TransactionLeftOpen {
+                        instance,
+                        id,
+                        partitions,
+                        for_us: now.micros_from(ended),
+                    },
+                );
             }
         }
     }
 
-    /// Without an outcome on the wire, a transaction counts as aborted, or as indeterminate if a commit was requested.
-    fn end_transaction(&mut self, at: Moment, index: u32, open: &Transaction, outcome: Option<TransactionOutcome>, allowed: Duration) {
-        let outcome = outcome.unwrap_or(if open.is_committing { TransactionOutcome::Indeterminate } else { TransactionOutcome::Aborted });
-        self.transactions.counts.add(outcome, at.since(open.since).as_micros() as u64);
+    /// Without an outcome on the wire, a transaction counts as aborted, or as indeterminate if a
+    /// commit was requested.
+    fn end_transaction(
+        &mut self,
+        at: Moment,
+        index: u32,
+        open: &Transaction,
+        outcome: Option<TransactionOutcome>,
+        allowed: Duration,
+    ) {
+        let outcome = outcome.unwrap_or(if open.is_committing {
+            TransactionOutcome::Indeterminate
+        } else {
+            TransactionOutcome::Aborted
+        });
+        self.transactions
+            .counts
+            .add(outcome, at.since(open.since).as_micros() as u64);
         if at.since(open.since) > allowed || open.is_held(at) {
-            self.outbox.event(at, AppEvent::LongTransaction { for_us: at.micros_from(open.since) });
+            self.outbox.event(
+                at,
+                AppEvent::LongTransaction {
+                    for_us: at.micros_from(open.since),
+                },
+            );
         }
         match outcome {
             TransactionOutcome::Committed => {
@@ -113,10 +159,20 @@ impl Tracker {
     }
 
     pub(super) fn report_transactions(&mut self, at: Moment) {
-        if self.instances.values().any(|instance| instance.transactional_id.is_some() && instance.state.is_some()) {
-            self.outbox.group(at, GroupEvent::Transactions(self.transactions.counts));
+        if self
+            .instances
+            .values()
+            .any(|instance| instance.transactional_id.is_some() && instance.state.is_some())
+        {
             self.outbox
-                .event(at, AppEvent::Uncommitted { records: self.transactions.uncommitted, unknown: self.transactions.commit_unknown });
+                .group(at, GroupEvent::Transactions(self.transactions.counts));
+            self.outbox.event(
+                at,
+                AppEvent::Uncommitted {
+                    records: self.transactions.uncommitted,
+                    unknown: self.transactions.commit_unknown,
+                },
+            );
         }
     }
 

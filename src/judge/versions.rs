@@ -1,4 +1,5 @@
-//! The request versions that each broker supports, and the requests that it rejects for their version. Pure.
+//! The request versions that each broker supports, and the requests that it rejects for their
+//! version. Pure.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use crate::kafka::proxy::{Body, Call};
 use crate::kafka::wire::names::api_name;
 use crate::record::apps::{AppEvent, ConnectionProblem};
 
-/// Kafka 4.0 added this version of Produce, and removed those below [`KAFKA_4_PRODUCE_LOWEST`]. It still advertises them (KAFKA-18659).
+/// Kafka 4.0 added this version of Produce, and removed those below [`KAFKA_4_PRODUCE_LOWEST`]. It
+/// still advertises them (KAFKA-18659).
 const KAFKA_4_PRODUCE: i16 = 12;
 const KAFKA_4_PRODUCE_LOWEST: i16 = 3;
 
@@ -20,24 +22,46 @@ const KAFKA_4_PRODUCE_LOWEST: i16 = 3;
 pub(super) struct Versions(pub(super) BTreeMap<BrokerId, Vec<(i16, i16, i16)>>);
 
 impl Versions {
-    /// The reason why this broker closes the connection at this request. `None` if it supports the version, or that is unknown.
-    pub(super) fn rejection(&self, node: BrokerId, &Call { api, version, .. }: &Call) -> Option<ConnectionProblem> {
+    /// The reason why this broker closes the connection at this request. `None` if it supports the
+    /// version, or that is unknown.
+    pub(super) fn rejection(
+        &self,
+        node: BrokerId,
+        &Call { api, version, .. }: &Call,
+    ) -> Option<ConnectionProblem> {
         let &(_, advertised, highest) = self.0.get(&node)?.iter().find(|(key, ..)| *key == api)?;
         let lowest = match ApiKey::try_from(api) {
             // It has a response in any version.
             Ok(ApiKey::ApiVersions) => return None,
-            Ok(ApiKey::Produce) if highest >= KAFKA_4_PRODUCE => advertised.max(KAFKA_4_PRODUCE_LOWEST),
+            Ok(ApiKey::Produce) if highest >= KAFKA_4_PRODUCE => {
+                advertised.max(KAFKA_4_PRODUCE_LOWEST)
+            }
             _ => advertised,
         };
-        (!(lowest..=highest).contains(&version)).then_some(ConnectionProblem::UnsupportedVersion { api, version, lowest, highest })
+        (!(lowest..=highest).contains(&version)).then_some(ConnectionProblem::UnsupportedVersion {
+            api,
+            version,
+            lowest,
+            highest,
+        })
     }
 }
 
 impl Tracker {
-    /// The broker may serve this request. If the proxy could not decode it, its records are not counted.
+    /// The broker may serve this request. If the proxy could not decode it, its records are not
+    /// counted.
     pub(super) fn check_decoded(&mut self, at: Moment, call: &Call) {
-        if matches!((&call.body, ApiKey::try_from(call.api)), (Body::Other, Ok(ApiKey::Produce | ApiKey::Fetch))) {
-            self.emit_once(at, AppEvent::NotDecoded { api: api_name(call.api), version: call.version });
+        if matches!(
+            (&call.body, ApiKey::try_from(call.api)),
+            (Body::Other, Ok(ApiKey::Produce | ApiKey::Fetch))
+        ) {
+            self.emit_once(
+                at,
+                AppEvent::NotDecoded {
+                    api: api_name(call.api),
+                    version: call.version,
+                },
+            );
         }
     }
 }

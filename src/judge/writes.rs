@@ -1,11 +1,13 @@
 //! Detects stalls in the writes of one instance to one partition. Pure.
 //!
-//! The wire does not show when a client wanted to send. Silence on one partition counts only after an interruption on the route to
-//! it: a lost connection, an overdue response, an error or a new leader. A stall then begins at the earliest of:
+//! The wire does not show when a client wanted to send. Silence on one partition counts only after
+//! an interruption on the route to it: a lost connection, an overdue response, an error or a new
+//! leader. A stall then begins at the earliest of:
 //!
 //! - the first request that was not acknowledged;
 //! - the creation of the next batch, which is its timestamp corrected for the usual age of batches;
-//! - the time by which the client would have sent, if it had been sending regularly up to the interruption.
+//! - the time by which the client would have sent, if it had been sending regularly up to the
+//!   interruption.
 //!
 //! `pace` handles the silence of a whole instance.
 
@@ -47,7 +49,8 @@ pub(super) struct Writes {
     intervals: u32,
     longest_interval: Duration,
     least_age_us: Option<i64>,
-    /// Number of sent records that have been neither acknowledged nor resent. Resends are matched by count only.
+    /// Number of sent records that have been neither acknowledged nor resent. Resends are matched
+    /// by count only.
     pub(super) unresolved: u64,
     failed: VecDeque<u64>,
     /// The base offsets, fingerprints and contents of the last acknowledged batches.
@@ -62,30 +65,55 @@ pub(super) struct Sent {
 }
 
 impl Writes {
-    /// `age_us` is the age of the batch's first record by its timestamp. `interrupted_at` is the last interruption of the whole instance: one blocked
-    /// partition can silence the others, which says nothing about their usual pace.
-    pub(super) fn sent(&mut self, at: Moment, batch: &BatchHeader, age_us: i64, interrupted_at: Option<Moment>) -> Sent {
+    /// `age_us` is the age of the batch's first record by its timestamp. `interrupted_at` is the
+    /// last interruption of the whole instance: one blocked partition can silence the others, which
+    /// says nothing about their usual pace.
+    pub(super) fn sent(
+        &mut self,
+        at: Moment,
+        batch: &BatchHeader,
+        age_us: i64,
+        interrupted_at: Option<Moment>,
+    ) -> Sent {
         if self.has_given_up(at) {
             self.forget();
         }
-        if let Some(last_ok) = self.last_ok.filter(|last_ok| self.waiting_since.is_none() && interrupted_at < Some(*last_ok)) {
+        if let Some(last_ok) = self
+            .last_ok
+            .filter(|last_ok| self.waiting_since.is_none() && interrupted_at < Some(*last_ok))
+        {
             self.intervals = self.intervals.saturating_add(1);
             self.longest_interval = self.longest_interval.max(at.since(last_ok));
-            self.least_age_us = Some(self.least_age_us.map_or(age_us, |least_us| least_us.min(age_us)));
+            self.least_age_us = Some(
+                self.least_age_us
+                    .map_or(age_us, |least_us| least_us.min(age_us)),
+            );
         }
-        let waited = self.least_age_us.map(|least_us| Duration::from_micros(age_us.saturating_sub(least_us).max(0).unsigned_abs()));
+        let waited = self.least_age_us.map(|least_us| {
+            Duration::from_micros(age_us.saturating_sub(least_us).max(0).unsigned_abs())
+        });
         self.created = self.created.or(waited.map(|waited| at - waited));
         self.waiting_since.get_or_insert(at);
         self.in_flight += 1;
         self.fatal_error = None;
         let resent = self.unresolved.min(batch.records.into());
         self.unresolved -= resent;
-        let retried = self.failed.iter().position(|failed| *failed == batch.fingerprint).and_then(|at| self.failed.remove(at));
-        Sent { new_records: u64::from(batch.records) - resent, is_retry: retried.is_some() }
+        let retried = self
+            .failed
+            .iter()
+            .position(|failed| *failed == batch.fingerprint)
+            .and_then(|at| self.failed.remove(at));
+        Sent {
+            new_records: u64::from(batch.records) - resent,
+            is_retry: retried.is_some(),
+        }
     }
 
     pub(super) fn acknowledged(&mut self, at: Moment) -> Option<Gap> {
-        let gap = self.stalled_since(at).filter(|from| at.since(*from) >= GAP_MIN).map(|from| self.gap(from, Some(at)));
+        let gap = self
+            .stalled_since(at)
+            .filter(|from| at.since(*from) >= GAP_MIN)
+            .map(|from| self.gap(from, Some(at)));
         self.in_flight = self.in_flight.saturating_sub(1);
         self.forget();
         self.is_left = false;
@@ -94,11 +122,15 @@ impl Writes {
         gap
     }
 
-    /// Whether an acknowledged batch is new. An idempotent client may discard a response, send the batch again and get the same offset.
+    /// Whether an acknowledged batch is new. An idempotent client may discard a response, send the
+    /// batch again and get the same offset.
     pub(super) fn is_new(&mut self, offset: i64, batch: &BatchHeader) -> bool {
-        let is_new = !self.written.contains(&(offset, batch.fingerprint, batch.records_crc));
+        let is_new = !self
+            .written
+            .contains(&(offset, batch.fingerprint, batch.records_crc));
         self.unresolved += if is_new { 0 } else { u64::from(batch.records) };
-        self.written.push_front((offset, batch.fingerprint, batch.records_crc));
+        self.written
+            .push_front((offset, batch.fingerprint, batch.records_crc));
         self.written.truncate(BATCHES_MAX);
         is_new
     }
@@ -114,7 +146,8 @@ impl Writes {
     }
 
     pub(super) fn interrupt(&mut self, at: Moment) {
-        self.interruption.get_or_insert(self.last_ok.map_or(at, |last_ok| at.max(last_ok)));
+        self.interruption
+            .get_or_insert(self.last_ok.map_or(at, |last_ok| at.max(last_ok)));
     }
 
     /// The start of the partition's outage, as far as it is known at `now`.
@@ -122,15 +155,25 @@ impl Writes {
         if self.has_given_up(now) {
             return None;
         }
-        let Some((interruption, last_ok)) = self.interruption.zip(self.last_ok) else { return self.waiting_since };
+        let Some((interruption, last_ok)) = self.interruption.zip(self.last_ok) else {
+            return self.waiting_since;
+        };
         let expected = last_ok + self.longest_interval;
-        // A sticky partitioner writes to one partition regularly, and then leaves it for an unknown time.
-        let is_known = self.intervals >= REGULAR_WRITES && (!self.is_left || self.returns >= REGULAR_WRITES) && !self.is_irregular;
-        let was_regular = is_known && interruption <= expected && now > expected + self.longest_interval;
-        [self.waiting_since, self.created.map(|created| created.max(interruption)), was_regular.then_some(expected)]
-            .into_iter()
-            .flatten()
-            .min()
+        // A sticky partitioner writes to one partition regularly, and then leaves it for an unknown
+        // time.
+        let is_known = self.intervals >= REGULAR_WRITES
+            && (!self.is_left || self.returns >= REGULAR_WRITES)
+            && !self.is_irregular;
+        let was_regular =
+            is_known && interruption <= expected && now > expected + self.longest_interval;
+        [
+            self.waiting_since,
+            self.created.map(|created| created.max(interruption)),
+            was_regular.then_some(expected),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     pub(super) fn is_waiting(&self) -> bool {
@@ -138,11 +181,17 @@ impl Writes {
     }
 
     pub(super) fn gap(&self, from: Moment, until: Option<Moment>) -> Gap {
-        Gap { last_ok: self.last_ok, from, first_error: self.first_error, until }
+        Gap {
+            last_ok: self.last_ok,
+            from,
+            first_error: self.first_error,
+            until,
+        }
     }
 
     fn has_given_up(&self, now: Moment) -> bool {
-        self.fatal_error.is_some_and(|at| now.since(at) > DROPPED_AFTER)
+        self.fatal_error
+            .is_some_and(|at| now.since(at) > DROPPED_AFTER)
     }
 
     /// After a rebalance, another instance may write to the partition.
@@ -150,8 +199,10 @@ impl Writes {
         if self.in_flight > 0 {
             return None;
         }
-        let gap =
-            self.stalled_since(at).filter(|from| self.is_waiting() && at.since(*from) >= GAP_MIN).map(|from| self.gap(from, Some(at)));
+        let gap = self
+            .stalled_since(at)
+            .filter(|from| self.is_waiting() && at.since(*from) >= GAP_MIN)
+            .map(|from| self.gap(from, Some(at)));
         self.forget();
         self.intervals = 0;
         gap

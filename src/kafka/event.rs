@@ -1,6 +1,7 @@
 //! The events that a producer emits, and the trait that receives them.
 //!
-//! Events are timestamped by the producer's clock. Record outcomes are reported once per batch, never per record.
+//! Events are timestamped by the producer's clock. Record outcomes are reported once per batch,
+//! never per record.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -8,10 +9,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::Moment;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{
+    BrokerId, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition,
+    UpdateVersion,
+};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Observes one producer. Called from the driver and from senders, without holding any lock that the observer could need. Must be fast.
+/// Observes one producer. Called from the driver and from senders, without holding any lock that
+/// the observer could need. Must be fast.
 pub trait ClientObserver: Debug + Send + Sync {
     /// Receives a client event.
     fn event(&self, at: Moment, event: &ClientEvent);
@@ -38,7 +43,8 @@ pub struct BatchDelivery<'a> {
 /// The data that the client keeps about a record and returns with its outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordTag {
-    /// An opaque value from the sender. A load generator stores the time at which the record was due.
+    /// An opaque value from the sender. A load generator stores the time at which the record was
+    /// due.
     pub mark: u64,
     /// A second opaque value from the sender. A load generator stores the record's number.
     pub number: u64,
@@ -219,8 +225,9 @@ pub enum ClientEvent {
         /// The client's update version afterwards.
         update_version: UpdateVersion,
     },
-    /// A topic's partition count changed: from 0 when the topic is first seen, to 0 when it disappears. Also emitted when its id changes
-    /// because it was recreated, even if the count is the same.
+    /// A topic's partition count changed: from 0 when the topic is first seen, to 0 when it
+    /// disappears. Also emitted when its id changes because it was recreated, even if the count is
+    /// the same.
     PartitionCountChanged {
         /// The topic's name.
         topic: TopicName,
@@ -247,8 +254,8 @@ pub enum ClientEvent {
         to: Option<BrokerId>,
         /// The new epoch, if the broker reported one.
         epoch: Option<LeaderEpoch>,
-        /// The broker that reported the change, in a Metadata response or as a leader hint in a Produce response (KIP-951). `None` for a
-        /// rebootstrap.
+        /// The broker that reported the change, in a Metadata response or as a leader hint in a
+        /// Produce response (KIP-951). `None` for a rebootstrap.
         node: Option<BrokerId>,
         /// The client's update version. A leader hint does not increase it.
         update_version: UpdateVersion,
@@ -290,7 +297,8 @@ pub enum ClientEvent {
         /// The time from sending to the response.
         round_trip: Duration,
     },
-    /// A batch attempt failed, with the broker's error or the client's own for a disconnect or timeout.
+    /// A batch attempt failed, with the broker's error or the client's own for a disconnect or
+    /// timeout.
     BatchError {
         /// The batch's partition.
         partition: TopicPartition,

@@ -1,7 +1,7 @@
 //! A client's cluster metadata: an immutable snapshot, and the cell that publishes it.
 //!
-//! Reads take no lock, and a snapshot is replaced as a whole, so no reader sees a partial update. `core::metadata` decides when to refresh
-//! it. Java's counterparts: `MetadataSnapshot`, `Cluster`.
+//! Reads take no lock, and a snapshot is replaced as a whole, so no reader sees a partial update.
+//! `core::metadata` decides when to refresh it. Java's counterparts: `MetadataSnapshot`, `Cluster`.
 
 mod cell;
 #[cfg(test)]
@@ -12,7 +12,10 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{
+    BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition,
+    UpdateVersion,
+};
 use crate::kafka::wire::error::ErrorCode;
 
 pub use cell::SnapshotCell;
@@ -36,9 +39,11 @@ pub struct Snapshot {
     /// The controller id from the Metadata response.
     pub controller: Option<BrokerId>,
 
-    /// Read for every record. The names come from the plan or the cluster's administrator, so the hash need not resist attacks.
+    /// Read for every record. The names come from the plan or the cluster's administrator, so the
+    /// hash need not resist attacks.
     topics: TopicMap,
-    /// One entry of `topics`. Most producers have one topic and pass the same name for every record, which then needs no lookup.
+    /// One entry of `topics`. Most producers have one topic and pass the same name for every
+    /// record, which then needs no lookup.
     first: Option<(TopicName, Arc<TopicView>)>,
 }
 
@@ -54,7 +59,8 @@ pub struct TopicView {
     pub internal: bool,
     /// Its partitions, by index.
     pub partitions: Vec<PartitionView>,
-    /// Partition indexes (not positions in `partitions`) of the partitions with a known leader, ascending.
+    /// Partition indexes (not positions in `partitions`) of the partitions with a known leader,
+    /// ascending.
     pub available: Vec<PartitionIndex>,
 }
 
@@ -92,10 +98,15 @@ impl TopicView {
     /// A partition by index.
     pub(crate) fn partition(&self, index: PartitionIndex) -> Option<&PartitionView> {
         let position = usize::try_from(index.0).ok()?;
-        // Indexes are dense, unless a stale response was dropped for a partition that was not cached.
+        // Indexes are dense, unless a stale response was dropped for a partition that was not
+        // cached.
         match self.partitions.get(position) {
             Some(partition) if partition.index == index => Some(partition),
-            _ => self.partitions.binary_search_by_key(&index, |partition| partition.index).ok().map(|found| &self.partitions[found]),
+            _ => self
+                .partitions
+                .binary_search_by_key(&index, |partition| partition.index)
+                .ok()
+                .map(|found| &self.partitions[found]),
         }
     }
 }
@@ -107,13 +118,22 @@ impl Snapshot {
         self.nodes.iter().any(|(id, _)| id.0 < 0)
     }
 
-    /// The snapshot before the first response: the bootstrap list with ids -1, -2, ... in configured order.
+    /// The snapshot before the first response: the bootstrap list with ids -1, -2, ... in
+    /// configured order.
     pub(crate) fn bootstrap(addresses: &[HostPort], update_version: UpdateVersion) -> Self {
-        let nodes = (1..).zip(addresses).map(|(number, address)| (BrokerId(-number), address.clone())).collect();
-        Self { update_version, nodes, ..Self::default() }
+        let nodes = (1..)
+            .zip(addresses)
+            .map(|(number, address)| (BrokerId(-number), address.clone()))
+            .collect();
+        Self {
+            update_version,
+            nodes,
+            ..Self::default()
+        }
     }
 
-    /// A snapshot from its parts; partitions whose leader is not among `nodes` have no known leader.
+    /// A snapshot from its parts; partitions whose leader is not among `nodes` have no known
+    /// leader.
     #[must_use]
     pub fn new(
         update_version: UpdateVersion,
@@ -128,26 +148,55 @@ impl Snapshot {
                 Arc::make_mut(topic).available = available;
             }
         }
-        Self { update_version, nodes, cluster_id, controller, topics, first: None }.with_first()
+        Self {
+            update_version,
+            nodes,
+            cluster_id,
+            controller,
+            topics,
+            first: None,
+        }
+        .with_first()
     }
 
     /// Call this after every change to `topics`.
     fn with_first(mut self) -> Self {
-        self.first = self.topics.iter().next().map(|(name, view)| (name.clone(), Arc::clone(view)));
+        self.first = self
+            .topics
+            .iter()
+            .next()
+            .map(|(name, view)| (name.clone(), Arc::clone(view)));
         self
     }
 
-    /// A copy with these leaders and nodes. It keeps the version, because this is not an update. Unknown partitions are ignored.
-    pub(crate) fn with_leaders(&self, leaders: &[(TopicPartition, BrokerId, LeaderEpoch)], nodes: Vec<(BrokerId, HostPort)>) -> Self {
+    /// A copy with these leaders and nodes. It keeps the version, because this is not an update.
+    /// Unknown partitions are ignored.
+    pub(crate) fn with_leaders(
+        &self,
+        leaders: &[(TopicPartition, BrokerId, LeaderEpoch)],
+        nodes: Vec<(BrokerId, HostPort)>,
+    ) -> Self {
         let mut topics = self.topics.clone();
         for (at, leader, epoch) in leaders {
-            let Some(topic) = topics.get_mut(&at.topic) else { continue };
-            if let Some(partition) = Arc::make_mut(topic).partitions.iter_mut().find(|partition| partition.index == at.partition) {
+            let Some(topic) = topics.get_mut(&at.topic) else {
+                continue;
+            };
+            if let Some(partition) = Arc::make_mut(topic)
+                .partitions
+                .iter_mut()
+                .find(|partition| partition.index == at.partition)
+            {
                 partition.named_leader = Some(*leader);
                 partition.epoch = Some(*epoch);
             }
         }
-        Self::new(self.update_version, nodes, self.cluster_id.clone(), self.controller, topics)
+        Self::new(
+            self.update_version,
+            nodes,
+            self.cluster_id.clone(),
+            self.controller,
+            topics,
+        )
     }
 
     /// A topic, if it is known.
@@ -172,20 +221,34 @@ impl Snapshot {
 
     /// A node's address.
     pub(crate) fn address_of(&self, node: BrokerId) -> Option<&HostPort> {
-        self.nodes.iter().find(|(id, _)| *id == node).map(|(_, address)| address)
+        self.nodes
+            .iter()
+            .find(|(id, _)| *id == node)
+            .map(|(_, address)| address)
     }
 
     /// The leader of a partition and its epoch, if the leader is known to be up.
-    pub(crate) fn leader(&self, name: &TopicName, index: PartitionIndex) -> Option<(BrokerId, Option<LeaderEpoch>)> {
+    pub(crate) fn leader(
+        &self,
+        name: &TopicName,
+        index: PartitionIndex,
+    ) -> Option<(BrokerId, Option<LeaderEpoch>)> {
         let partition = self.topic(name)?.partition(index)?;
         let leader = partition.named_leader?;
         self.address_of(leader).map(|_| (leader, partition.epoch))
     }
 }
 
-fn available_partitions(partitions: &[PartitionView], nodes: &[(BrokerId, HostPort)]) -> Vec<PartitionIndex> {
+fn available_partitions(
+    partitions: &[PartitionView],
+    nodes: &[(BrokerId, HostPort)],
+) -> Vec<PartitionIndex> {
     let is_up = |leader: BrokerId| nodes.iter().any(|(id, _)| *id == leader);
-    partitions.iter().filter(|partition| partition.named_leader.is_some_and(is_up)).map(|partition| partition.index).collect()
+    partitions
+        .iter()
+        .filter(|partition| partition.named_leader.is_some_and(is_up))
+        .map(|partition| partition.index)
+        .collect()
 }
 
 /// The differences between two snapshots, for observers.
@@ -226,39 +289,74 @@ pub(crate) struct LeaderChange {
 }
 
 impl SnapshotChanges {
-    /// Compares two snapshots topic by topic. A topic view that both share costs only a pointer comparison.
+    /// Compares two snapshots topic by topic. A topic view that both share costs only a pointer
+    /// comparison.
     pub(crate) fn between(old: &Snapshot, new: &Snapshot) -> Self {
         let mut changes = Self::default();
         for (name, topic) in &new.topics {
             match old.topic(name) {
                 Some(before) if Arc::ptr_eq(before, topic) => {}
-                before => changes.compare_topic(name, before.map(|before| (old, &**before)), (new, topic)),
+                before => {
+                    changes.compare_topic(name, before.map(|before| (old, &**before)), (new, topic))
+                }
             }
         }
-        for (name, before) in old.topics.iter().filter(|(name, _)| !new.topics.contains_key(*name)) {
-            changes.partition_counts.push(CountChange { topic: name.clone(), topic_id: None, from: before.partition_count(), to: 0 });
+        for (name, before) in old
+            .topics
+            .iter()
+            .filter(|(name, _)| !new.topics.contains_key(*name))
+        {
+            changes.partition_counts.push(CountChange {
+                topic: name.clone(),
+                topic_id: None,
+                from: before.partition_count(),
+                to: 0,
+            });
         }
         changes
     }
 
-    fn compare_topic(&mut self, name: &TopicName, old: Option<(&Snapshot, &TopicView)>, new: (&Snapshot, &TopicView)) {
+    fn compare_topic(
+        &mut self,
+        name: &TopicName,
+        old: Option<(&Snapshot, &TopicView)>,
+        new: (&Snapshot, &TopicView),
+    ) {
         let topic_id = new.1.id;
         let to = new.1.partition_count();
         let from = old.map_or(0, |(_, topic)| topic.partition_count());
         let is_recreated = old.is_some_and(|(_, topic)| topic.id != topic_id);
         if from != to || is_recreated {
-            self.partition_counts.push(CountChange { topic: name.clone(), topic_id, from, to });
+            self.partition_counts.push(CountChange {
+                topic: name.clone(),
+                topic_id,
+                from,
+                to,
+            });
         }
         for partition in &new.1.partitions {
             let known = |(snapshot, topic): (&Snapshot, &TopicView)| {
                 let view = topic.partition(partition.index)?;
-                Some((view.named_leader.filter(|leader| snapshot.address_of(*leader).is_some()), view.epoch))
+                Some((
+                    view.named_leader
+                        .filter(|leader| snapshot.address_of(*leader).is_some()),
+                    view.epoch,
+                ))
             };
             let before = old.and_then(known);
             let (leader, epoch) = known(new).unwrap_or((None, None));
             if before != Some((leader, epoch)) || is_recreated {
-                let partition = TopicPartition { topic: name.clone(), partition: partition.index };
-                self.leaders.push(LeaderChange { partition, topic_id, from: before.and_then(|(leader, _)| leader), to: leader, epoch });
+                let partition = TopicPartition {
+                    topic: name.clone(),
+                    partition: partition.index,
+                };
+                self.leaders.push(LeaderChange {
+                    partition,
+                    topic_id,
+                    from: before.and_then(|(leader, _)| leader),
+                    to: leader,
+                    epoch,
+                });
             }
         }
     }

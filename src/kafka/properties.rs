@@ -1,4 +1,5 @@
-//! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
+//! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of
+//! the rest of `kafka`.
 
 /// One property. It has no `Debug`, because the value may be a password.
 pub(crate) struct PropertyEntry {
@@ -9,11 +10,16 @@ pub(crate) struct PropertyEntry {
     pub(crate) value: String,
 }
 
-/// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
-/// ends. White space after a final ` \` is skipped. If a name repeats, the last entry applies.
+/// The properties in file order, as Java's `Properties.load` reads them: comments, escapes,
+/// continuation lines, and LF, CRLF or CR line ends. White space after a final ` \` is skipped. If
+/// a name repeats, the last entry applies.
 pub(crate) fn parse(text: &str) -> Vec<PropertyEntry> {
     let mut entries = Vec::new();
-    let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
+    let mut lines = text
+        .lines()
+        .flat_map(|line| line.split('\r'))
+        .map(trimmed)
+        .zip(1..);
     while let Some((mut part, line)) = lines.next() {
         if part.is_empty() || part.starts_with(['#', '!']) {
             continue;
@@ -25,14 +31,23 @@ pub(crate) fn parse(text: &str) -> Vec<PropertyEntry> {
             logical.push_str(part);
         }
         let (name, value) = split(&logical);
-        entries.push(PropertyEntry { line, name: unescaped(name), value: unescaped(value) });
+        entries.push(PropertyEntry {
+            line,
+            name: unescaped(name),
+            value: unescaped(value),
+        });
     }
     entries
 }
 
-/// Invisible white space after the backslash would end a continued line in Java, which is never intended.
+/// Invisible white space after the backslash would end a continued line in Java, which is never
+/// intended.
 fn trimmed(line: &str) -> &str {
-    if line.trim_end().ends_with(" \\") { line.trim() } else { line.trim_start() }
+    if line.trim_end().ends_with(" \\") {
+        line.trim()
+    } else {
+        line.trim_start()
+    }
 }
 
 /// Splits a line into name and value at the first unescaped `=`, `:` or white space.
@@ -43,15 +58,21 @@ fn split(line: &str) -> (&str, &str) {
         escaped = !escaped && *next == '\\';
         separates
     });
-    let Some((end, _)) = end else { return (line, "") };
+    let Some((end, _)) = end else {
+        return (line, "");
+    };
     let rest = line[end..].trim_start();
-    (&line[..end], rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start())
+    (
+        &line[..end],
+        rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start(),
+    )
 }
 
 fn unescaped(text: &str) -> String {
     let mut units = Vec::with_capacity(text.len());
     let mut chars = text.chars();
-    let push = |units: &mut Vec<u16>, next: char| units.extend_from_slice(next.encode_utf16(&mut [0; 2]));
+    let push =
+        |units: &mut Vec<u16>, next: char| units.extend_from_slice(next.encode_utf16(&mut [0; 2]));
     while let Some(next) = chars.next() {
         if next != '\\' {
             push(&mut units, next);
@@ -73,14 +94,16 @@ fn unescaped(text: &str) -> String {
     String::from_utf16_lossy(&units)
 }
 
-/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
-/// surrogate pairs.
+/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes
+/// malformed `\u` escapes, and cannot read surrogate pairs.
 pub(crate) fn property_line(name: &str, value: &str) -> String {
     let escaped = |text: &str, reserved: &[u8]| -> String {
         let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
             Ok(b'\\') => "\\\\".to_owned(),
             Ok(b'\n') => "\\n".to_owned(),
-            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => char::from(byte).to_string(),
+            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => {
+                char::from(byte).to_string()
+            }
             _ => format!("\\u{unit:04x}"),
         };
         text.encode_utf16().enumerate().map(escape).collect()
@@ -96,18 +119,38 @@ mod tests {
     fn written_properties_are_read_back() {
         for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
             let line = property_line(text, text);
-            assert!(line.is_ascii() && matches!(&parse(&line)[..], [entry] if entry.name == text && entry.value == text), "{line}");
+            assert!(
+                line.is_ascii()
+                    && matches!(
+                        &parse(&line)[..], [entry] if entry.name == text && entry.value == text
+                    ),
+                "{line}"
+            );
         }
     }
 
     #[test]
     fn properties_are_read_as_java_reads_them() {
-        let text = "# a comment\n! another\n\n  a = b c \nlong: one \\\n   two\npath\\ with\\=signs value\nunicode=\\u20ac\\n\\\\\nempty\n";
-        let expected =
-            [(4, "a", "b c "), (5, "long", "one two"), (7, "path with=signs", "value"), (8, "unicode", "€\n\\"), (9, "empty", "")];
-        for text in [text.to_owned(), text.replace('\n', "\r\n"), text.replace('\n', "\r"), text.replace("one \\", "one \\ \t")] {
+        let text = "# a comment\n! another\n\n  a = b c \nlong: one \\\n   two\npath\\ \
+                    with\\=signs value\nunicode=\\u20ac\\n\\\\\nempty\n";
+        let expected = [
+            (4, "a", "b c "),
+            (5, "long", "one two"),
+            (7, "path with=signs", "value"),
+            (8, "unicode", "€\n\\"),
+            (9, "empty", ""),
+        ];
+        for text in [
+            text.to_owned(),
+            text.replace('\n', "\r\n"),
+            text.replace('\n', "\r"),
+            text.replace("one \\", "one \\ \t"),
+        ] {
             let entries = parse(&text);
-            let read: Vec<_> = entries.iter().map(|entry| (entry.line, entry.name.as_str(), entry.value.as_str())).collect();
+            let read: Vec<_> = entries
+                .iter()
+                .map(|entry| (entry.line, entry.name.as_str(), entry.value.as_str()))
+                .collect();
             assert_eq!(read, expected, "{text:?}");
         }
     }

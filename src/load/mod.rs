@@ -1,6 +1,8 @@
-//! Generates the due times, keys and values of records for `engine`. The audit reads values back with `payload::parse`.
+//! Generates the due times, keys and values of records for `engine`. The audit reads values back
+//! with `payload::parse`.
 //!
-//! They depend only on the plan, its seed and the files that it names, so they are the same on any worker or machine.
+//! They depend only on the plan, its seed and the files that it names, so they are the same on any
+//! worker or machine.
 
 pub(crate) mod arrivals;
 pub(crate) mod content;

@@ -15,8 +15,14 @@ pub(crate) enum Purpose {
     Client,
 }
 
-/// Seed of one producer's generator. Invariant: depends on its arguments alone, not on the worker that runs the producer.
-pub(crate) fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> [u8; 32] {
+/// Seed of one producer's generator. Invariant: depends on its arguments alone, not on the worker
+/// that runs the producer.
+pub(crate) fn producer_seed(
+    plan_seed: u64,
+    group: &str,
+    producer: ProducerIndex,
+    purpose: Purpose,
+) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update(plan_seed.to_le_bytes());
     hash.update([match purpose {
@@ -30,15 +36,23 @@ pub(crate) fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex
 }
 
 /// The seed truncated to 64 bits.
-pub(crate) fn producer_seed_u64(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> u64 {
+pub(crate) fn producer_seed_u64(
+    plan_seed: u64,
+    group: &str,
+    producer: ProducerIndex,
+    purpose: Purpose,
+) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = producer_seed(plan_seed, group, producer, purpose);
     u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }
 
-/// The FNV-1a hash of a group's name, which distinguishes records of different groups with the same producer index.
+/// The FNV-1a hash of a group's name, which distinguishes records of different groups with the same
+/// producer index.
 #[must_use]
 pub fn group_hash(group: &str) -> u32 {
-    group.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+    group.bytes().fold(0x811c_9dc5, |hash, byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    })
 }
 
 #[cfg(test)]
@@ -57,6 +71,9 @@ mod tests {
         for (i, left) in all.iter().enumerate() {
             assert!(all[i + 1..].iter().all(|right| left != right), "seed {i}");
         }
-        assert_eq!(all[0], producer_seed(7, "a", ProducerIndex(0), Purpose::Arrivals));
+        assert_eq!(
+            all[0],
+            producer_seed(7, "a", ProducerIndex(0), Purpose::Arrivals)
+        );
     }
 }

@@ -10,8 +10,11 @@ static ADDRESS: Pattern = Pattern::new(r#"[^\s"`]+ @ [\w\[/(] [^\s"`]*"#);
 /// A principal, or an email address after its role.
 static RECIPIENT: Pattern = Pattern::new(r"(?i) (?: user | mailto | mail | sip | \b to | from ) $");
 
-/// What else follows `@`: an offset, the hash code of a Java object, the digest of an image, or the version of a package.
-static NOT_A_HOST: Pattern = Pattern::new(r"^ (?: (?: [0-9]+ | [0-9a-f]{6,8} | v?\d+\.\d+\.\d+ ) (?: $ | [^\w.-] ) | sha256: )");
+/// What else follows `@`: an offset, the hash code of a Java object, the digest of an image, or the
+/// version of a package.
+static NOT_A_HOST: Pattern = Pattern::new(
+    r"^ (?: (?: [0-9]+ | [0-9a-f]{6,8} | v?\d+\.\d+\.\d+ ) (?: $ | [^\w.-] ) | sha256: )",
+);
 
 /// A shorter user without a password is a name, and not a token.
 const TOKEN_BYTES_MIN: usize = 20;
@@ -55,15 +58,18 @@ fn password(address: &str) -> Option<Range<usize>> {
     let end = login.len();
     let Some((_, login)) = login.split_once("://") else {
         let (user, password) = login.split_once(':')?;
-        let is_other = RECIPIENT.is_in_tail(user) && !host.starts_with("tcp(") && !host.contains(':');
+        let is_other =
+            RECIPIENT.is_in_tail(user) && !host.starts_with("tcp(") && !host.contains(':');
         let is_login = !is_other && !password.starts_with('/') && !NOT_A_HOST.is_in_head(host);
         return is_login.then(|| end - password.len()..end);
     };
     let Some((user, password)) = login.split_once(':') else {
-        return (login.len() >= TOKEN_BYTES_MIN && !login.contains('/')).then(|| end - login.len()..end);
+        return (login.len() >= TOKEN_BYTES_MIN && !login.contains('/'))
+            .then(|| end - login.len()..end);
     };
     // The `@` can be in the path or the query.
     let after_port = password.trim_start_matches(|character: char| character.is_ascii_digit());
-    let is_in_path = user.contains('/') || (after_port.len() < password.len() && after_port.starts_with('/'));
+    let is_in_path =
+        user.contains('/') || (after_port.len() < password.len() && after_port.starts_with('/'));
     (!is_in_path).then(|| end - password.len()..end)
 }

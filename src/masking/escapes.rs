@@ -1,16 +1,26 @@
-//! Removes the escapes of JSON, string literals, URLs and XML, and remembers where each character came from.
+//! Removes the escapes of JSON, string literals, URLs and XML, and remembers where each character
+//! came from.
 
 use std::ops::Range;
 
 /// JSON in a string in a JSON line has two layers.
 const LAYERS_MAX: usize = 4;
 
-const ENTITIES: [(&str, char); 8] =
-    [("&quot;", '"'), ("&#34;", '"'), ("&apos;", '\''), ("&#39;", '\''), ("&#x27;", '\''), ("&lt;", '<'), ("&gt;", '>'), ("&amp;", '&')];
+const ENTITIES: [(&str, char); 8] = [
+    ("&quot;", '"'),
+    ("&#34;", '"'),
+    ("&apos;", '\''),
+    ("&#39;", '\''),
+    ("&#x27;", '\''),
+    ("&lt;", '<'),
+    ("&gt;", '>'),
+    ("&amp;", '&'),
+];
 
 pub(super) struct Unescaped {
     pub(super) text: String,
-    /// For each layer from the outermost on, the ends of its escapes: the offset without them, and the offset with them.
+    /// For each layer from the outermost on, the ends of its escapes: the offset without them, and
+    /// the offset with them.
     escape_ends: Vec<Vec<(usize, usize)>>,
 }
 
@@ -19,7 +29,10 @@ impl Unescaped {
     pub(super) fn layers(text: &str) -> impl Iterator<Item = Self> {
         let next = |outer: &Self| {
             let Self { text, escape_ends } = Self::of(&outer.text)?;
-            Some(Self { text, escape_ends: [&outer.escape_ends[..], &escape_ends].concat() })
+            Some(Self {
+                text,
+                escape_ends: [&outer.escape_ends[..], &escape_ends].concat(),
+            })
         };
         std::iter::successors(Self::of(text), next).take(LAYERS_MAX)
     }
@@ -57,7 +70,10 @@ impl Unescaped {
             return None;
         }
         text.push_str(&escaped[copied..]);
-        Some(Self { text, escape_ends: vec![ends] })
+        Some(Self {
+            text,
+            escape_ends: vec![ends],
+        })
     }
 }
 
@@ -71,12 +87,18 @@ fn escape(text: &str) -> Option<(char, usize)> {
         [b'\\', b'u', ..] => Some((char::from_u32(hexadecimal(2..6)?)?, 6)),
         [b'\\', b'x', ..] => Some((char::from_u32(hexadecimal(2..4)?)?, 4)),
         [b'%', ..] => {
-            let byte = |index: usize| hexadecimal(3 * index + 1..3 * index + 3).filter(|_| text.as_bytes()[3 * index] == b'%');
+            let byte = |index: usize| {
+                hexadecimal(3 * index + 1..3 * index + 3)
+                    .filter(|_| text.as_bytes()[3 * index] == b'%')
+            };
             let bytes = Vec::from_iter((0..4).map_while(byte).map(|byte| byte as u8));
             let character = bytes.utf8_chunks().next()?.valid().chars().next()?;
             Some((character, 3 * character.len_utf8()))
         }
-        [b'&', ..] => ENTITIES.iter().find(|(entity, _)| text.starts_with(entity)).map(|(entity, character)| (*character, entity.len())),
+        [b'&', ..] => ENTITIES
+            .iter()
+            .find(|(entity, _)| text.starts_with(entity))
+            .map(|(entity, character)| (*character, entity.len())),
         _ => None,
     }
 }

@@ -20,7 +20,8 @@ pub(super) struct Scanner {
 impl Scanner {
     /// Continues after a gap that has ended with this line.
     pub(super) fn resume(&mut self, last_line: &str, ends_in_pem: Option<bool>) {
-        // The line is read afresh, because what the lines before the gap had announced could hide a name in it.
+        // The line is read afresh, because what the lines before the gap had announced could hide a
+        // name in it.
         let mut resumed = Self::default();
         resumed.secrets_in(last_line);
         self.fields = resumed.fields;

@@ -1,8 +1,9 @@
 //! Keeps a secret masked that begins in lines which were left out, and continues after them.
 //!
-//! Those lines come too fast to be scanned. A secret continues in three ways: on the line after its name, in the body of a private key, and
-//! in the indented or continued lines of a block or a command. [`Skipped`] keeps enough for the first two. For the third, every such line
-//! after a gap is masked whole.
+//! Those lines come too fast to be scanned. A secret continues in three ways: on the line after its
+//! name, in the body of a private key, and in the indented or continued lines of a block or a
+//! command. [`Skipped`] keeps enough for the first two. For the third, every such line after a gap
+//! is masked whole.
 
 use std::ops::Range;
 
@@ -28,14 +29,20 @@ pub(crate) struct Skipped {
 impl Skipped {
     /// Takes whole lines, each with its line break.
     pub(crate) fn add(&mut self, text: &[u8]) {
-        let Some(text) = text.strip_suffix(b"\n") else { return };
+        let Some(text) = text.strip_suffix(b"\n") else {
+            return;
+        };
         self.lines += memchr::memchr_iter(b'\n', text).count() as u64 + 1;
         let last_start = memchr::memrchr(b'\n', text).map_or(0, |end| end + 1);
         self.last_line = text[last_start..].to_vec();
         for start in memmem::find_iter(text, PEM_DASHES) {
             // Matches do not overlap, so a few more dashes can follow one.
             let after = &text[start + PEM_DASHES.len()..];
-            let more_dashes = after.iter().take(PEM_DASHES.len()).take_while(|byte| **byte == b'-').count();
+            let more_dashes = after
+                .iter()
+                .take(PEM_DASHES.len())
+                .take_while(|byte| **byte == b'-')
+                .count();
             if after[more_dashes..].starts_with(b"BEGIN") {
                 self.ends_in_pem = Some(true);
             } else if after[more_dashes..].starts_with(b"END") {
@@ -66,14 +73,18 @@ pub(super) struct AfterGap {
 
 impl AfterGap {
     pub(super) fn new(last_line: &str) -> Self {
-        Self { is_active: true, follows_backslash: last_line.ends_with('\\') }
+        Self {
+            is_active: true,
+            follows_backslash: last_line.ends_with('\\'),
+        }
     }
 
     pub(super) fn scan(&mut self, line: &str, found: &mut Vec<Range<usize>>) {
         if !self.is_active {
             return;
         }
-        let is_nested = line.starts_with(|first: char| first.is_whitespace() || first == '-') && !PADDED_LEVEL.is_in_head(line);
+        let is_nested = line.starts_with(|first: char| first.is_whitespace() || first == '-')
+            && !PADDED_LEVEL.is_in_head(line);
         self.is_active = is_nested || self.follows_backslash;
         self.follows_backslash = line.ends_with('\\');
         if self.is_active {

@@ -12,14 +12,17 @@ static TOKEN: Pattern = Pattern::new(
     | \b (?: Basic | basic | BASIC ) \x20 [A-Za-z0-9+/]{4,} =*",
 );
 
-static KEY_START: Pattern = Pattern::new(r"-----BEGIN [A-Z0-9\x20]* PRIVATE \x20 KEY (?: \x20 BLOCK )? -----");
+static KEY_START: Pattern =
+    Pattern::new(r"-----BEGIN [A-Z0-9\x20]* PRIVATE \x20 KEY (?: \x20 BLOCK )? -----");
 static KEY_END: Pattern = Pattern::new(r"-----END");
 
 /// What follows the header on its line, unless the line only mentions the header.
-static BODY_START: Pattern = Pattern::new(r#"^ (?: [\s"',+] | \\+[nr] )* (?: [A-Za-z0-9+/]{16} | Proc-Type )"#);
+static BODY_START: Pattern =
+    Pattern::new(r#"^ (?: [\s"',+] | \\+[nr] )* (?: [A-Za-z0-9+/]{16} | Proc-Type )"#);
 
 /// A line of a key: a single word, or Base64 after the prefix of a log.
-static BODY_LINE: Pattern = Pattern::new(r"^ \s* \S+ $ | [A-Za-z0-9+/]{40,} =* | [A-Za-z0-9+/]+ =+ $");
+static BODY_LINE: Pattern =
+    Pattern::new(r"^ \s* \S+ $ | [A-Za-z0-9+/]{40,} =* | [A-Za-z0-9+/]+ =+ $");
 
 /// An encrypted key has two header lines and a blank one before its body.
 const OTHER_LINES_MAX: u8 = 3;
@@ -33,7 +36,10 @@ pub(super) fn scan_tokens(line: &str, found: &mut Vec<Range<usize>>) {
             continue;
         };
         // `Basic` is also an English word, so a user and a password must follow it.
-        if BASE64_STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).is_ok_and(|login| login.contains(&b':')) {
+        if BASE64_STANDARD_NO_PAD
+            .decode(encoded.trim_end_matches('='))
+            .is_ok_and(|login| login.contains(&b':'))
+        {
             found.push(token.end - encoded.len()..token.end);
         }
     }
@@ -41,7 +47,8 @@ pub(super) fn scan_tokens(line: &str, found: &mut Vec<Range<usize>>) {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PrivateKeys {
-    /// Within a key, how many more lines in a row may be of something else. A key can be cut off, or only be mentioned.
+    /// Within a key, how many more lines in a row may be of something else. A key can be cut off,
+    /// or only be mentioned.
     other_lines_left: Option<u8>,
 }
 

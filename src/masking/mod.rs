@@ -1,8 +1,9 @@
 //! Masks the secrets in text from an application, a command or a broker. Pure.
 //!
-//! Such text becomes [`Masked`] where it enters, and events and reports hold only that type. A secret is recognised by its form (`forms`),
-//! and by its value if chaos has handed it over. Both also work through JSON, URL and XML escapes (`escapes`).
-//! Nearly every line that a process prints is masked, so the time must be linear in the length of the text (`pattern`).
+//! Such text becomes [`Masked`] where it enters, and events and reports hold only that type. A
+//! secret is recognised by its form (`forms`), and by its value if chaos has handed it over. Both
+//! also work through JSON, URL and XML escapes (`escapes`). Nearly every line that a process prints
+//! is masked, so the time must be linear in the length of the text (`pattern`).
 
 mod addresses;
 mod escapes;
@@ -36,21 +37,38 @@ use crate::ordering::Order;
 /// Replaces a value whose length need not be preserved.
 pub(crate) const MASK: &str = "********";
 
-/// Only its owner can read a saved log, because it can hold a secret in a form that is not recognised.
+/// Only its owner can read a saved log, because it can hold a secret in a form that is not
+/// recognised.
 pub(crate) const LOG_MODE: u32 = 0o600;
 
 /// A shorter value is masked only where it is a whole word.
 const VALUE_BYTES_MIN: usize = 4;
 
-/// The default passwords of common servers are no secrets, and logs have the same words as the names of hosts and users.
-const DEFAULT_PASSWORDS: [&str; 12] =
-    ["admin", "guest", "root", "test", "postgres", "mysql", "mongo", "redis", "rabbitmq", "elastic", "cassandra", "kafka"];
+/// The default passwords of common servers are no secrets, and logs have the same words as the
+/// names of hosts and users.
+const DEFAULT_PASSWORDS: [&str; 12] = [
+    "admin",
+    "guest",
+    "root",
+    "test",
+    "postgres",
+    "mysql",
+    "mongo",
+    "redis",
+    "rabbitmq",
+    "elastic",
+    "cassandra",
+    "kafka",
+];
 
 /// A shorter piece of Base64 can occur by chance.
 const BASE64_CHARS_MIN: usize = 7;
 
-/// Text without secrets and colour codes. Deserializing masks it too, because runs before 1.2.0 stored some secrets.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, derive_more::Display)]
+/// Text without secrets and colour codes. Deserializing masks it too, because runs before 1.2.0
+/// stored some secrets.
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, derive_more::Display,
+)]
 pub(crate) struct Masked(String);
 
 impl Masked {
@@ -62,7 +80,12 @@ impl Masked {
     /// At most this many characters from a byte offset on, with spaces for control characters.
     pub(crate) fn excerpt(&self, start: usize, chars_max: usize) -> Self {
         // Masking it again makes it equal to what is read back later, wherever the cut was.
-        Self::new(&String::from_iter(self.0[start..].chars().take(chars_max).map(|char| if char.is_control() { ' ' } else { char })))
+        Self::new(&String::from_iter(
+            self.0[start..]
+                .chars()
+                .take(chars_max)
+                .map(|char| if char.is_control() { ' ' } else { char }),
+        ))
     }
 
     /// An excerpt of the last line that is not blank.
@@ -117,20 +140,45 @@ impl Masker {
     pub(crate) fn new(secrets: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut values = Vec::new();
         for secret in secrets {
-            for line in secret.as_ref().lines().map(str::trim).filter(|line| !line.is_empty() && !DEFAULT_PASSWORDS.contains(line)) {
+            for line in secret
+                .as_ref()
+                .lines()
+                .map(str::trim)
+                .filter(|line| !line.is_empty() && !DEFAULT_PASSWORDS.contains(line))
+            {
                 values.extend([line.to_owned(), line.replace(' ', "+")]);
-                values.extend((0..3).map(|offset| in_base64(line, offset)).filter(|encoded| encoded.len() >= BASE64_CHARS_MIN));
+                values.extend(
+                    (0..3)
+                        .map(|offset| in_base64(line, offset))
+                        .filter(|encoded| encoded.len() >= BASE64_CHARS_MIN),
+                );
             }
         }
         values.order_by(String::cmp);
         values.dedup();
-        Self { values: values.iter().map(|value| Finder::new(value).into_owned()).collect(), scanner: Scanner::default() }
+        Self {
+            values: values
+                .iter()
+                .map(|value| Finder::new(value).into_owned())
+                .collect(),
+            scanner: Scanner::default(),
+        }
     }
 
     /// Takes whole lines.
     pub(crate) fn mask(&mut self, text: &str) -> Masked {
-        let text = if text.contains('\x1b') { console::strip_ansi_codes(text) } else { Cow::Borrowed(text) };
-        let mut ranges = in_escapes(&text, |plain| [self.scanner.clone().secrets_in(plain), self.values_in(plain)].concat());
+        let text = if text.contains('\x1b') {
+            console::strip_ansi_codes(text)
+        } else {
+            Cow::Borrowed(text)
+        };
+        let mut ranges = in_escapes(&text, |plain| {
+            [
+                self.scanner.clone().secrets_in(plain),
+                self.values_in(plain),
+            ]
+            .concat()
+        });
         ranges.extend(self.scanner.secrets_in(&text));
         ranges.extend(self.values_in(&text));
         Masked(replaced(&text, ranges))
@@ -139,7 +187,10 @@ impl Masker {
     /// Continues after lines that are neither masked nor kept.
     pub(crate) fn skip(&mut self, skipped: &Skipped) {
         let last_line = String::from_utf8_lossy(&skipped.last_line);
-        self.scanner.resume(console::strip_ansi_codes(&last_line).trim_end(), skipped.ends_in_pem);
+        self.scanner.resume(
+            console::strip_ansi_codes(&last_line).trim_end(),
+            skipped.ends_in_pem,
+        );
     }
 
     fn values_in(&self, text: &str) -> Vec<Range<usize>> {
@@ -147,7 +198,8 @@ impl Masker {
         for value in &self.values {
             for start in value.find_iter(text.as_bytes()) {
                 let end = start + value.needle().len();
-                let is_word = !text[..start].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric);
+                let is_word = !text[..start].ends_with(char::is_alphanumeric)
+                    && !text[end..].starts_with(char::is_alphanumeric);
                 if is_word || end - start >= VALUE_BYTES_MIN {
                     ranges.push(start..end);
                 }
@@ -157,7 +209,8 @@ impl Masker {
     }
 }
 
-/// Reads the arguments of a command in order. Whether one is a secret can depend on the program, and on the option before it.
+/// Reads the arguments of a command in order. Whether one is a secret can depend on the program,
+/// and on the option before it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Arguments(Options);
 
@@ -177,27 +230,45 @@ fn secrets_in(text: &str) -> Vec<Range<usize>> {
 }
 
 /// The secrets in variables or properties.
-pub(crate) fn secrets_of<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+pub(crate) fn secrets_of<'a>(
+    variables: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> Vec<String> {
     let mut all = Vec::new();
     for (name, value) in variables {
-        if value.len() >= VALUE_BYTES_MIN && names::kind_of(name).is_some_and(|kind| !prose::is_harmless(name, kind, value)) {
+        if value.len() >= VALUE_BYTES_MIN
+            && names::kind_of(name).is_some_and(|kind| !prose::is_harmless(name, kind, value))
+        {
             all.push(value.to_owned());
         }
-        all.extend(secrets_in(value).into_iter().map(|range| value[range].to_owned()));
+        all.extend(
+            secrets_in(value)
+                .into_iter()
+                .map(|range| value[range].to_owned()),
+        );
     }
     all
 }
 
 /// What `find` finds under each layer of escapes, as ranges of the text itself.
 fn in_escapes(text: &str, find: impl Fn(&str) -> Vec<Range<usize>>) -> Vec<Range<usize>> {
-    let in_layer = |layer: Unescaped| Vec::from_iter(find(&layer.text).into_iter().map(|range| layer.original(&range)));
+    let in_layer = |layer: Unescaped| {
+        Vec::from_iter(
+            find(&layer.text)
+                .into_iter()
+                .map(|range| layer.original(&range)),
+        )
+    };
     Unescaped::layers(text).flat_map(in_layer).collect()
 }
 
-/// The Base64 characters that depend only on the value, if it follows this many bytes of a group of three.
+/// The Base64 characters that depend only on the value, if it follows this many bytes of a group of
+/// three.
 fn in_base64(value: &str, offset: usize) -> String {
     let encoded = BASE64_STANDARD_NO_PAD.encode([&[0; 2][..offset], value.as_bytes()].concat());
-    encoded.get((offset * 4).div_ceil(3)..(offset + value.len()) * 4 / 3).unwrap_or_default().to_owned()
+    encoded
+        .get((offset * 4).div_ceil(3)..(offset + value.len()) * 4 / 3)
+        .unwrap_or_default()
+        .to_owned()
 }
 
 fn merged(mut ranges: Vec<Range<usize>>) -> Vec<Range<usize>> {

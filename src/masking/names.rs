@@ -33,9 +33,11 @@ static OTHER_TOKEN: Pattern = Pattern::new(
     r"(?i) (?: expected | unrecogni[sz]ed | page | next | resume | continuation | fencing | cancellation ) [\x20_.-]? token $",
 );
 
-static SQL_PASSWORD: Pattern = Pattern::new(r"(?i) ^ identified \x20 (?: with \x20 \w+ \x20 )? by \b");
+static SQL_PASSWORD: Pattern =
+    Pattern::new(r"(?i) ^ identified \x20 (?: with \x20 \w+ \x20 )? by \b");
 
-/// Without separators. Programs and broker plugins define their own names, so a list of full names is not enough.
+/// Without separators. Programs and broker plugins define their own names, so a list of full names
+/// is not enough.
 const ENDINGS: [(&str, Kind); 27] = [
     ("authorization", Kind::Authorization),
     ("sshpass", Kind::Password),
@@ -85,47 +87,99 @@ const LAST_WORDS: [(&str, Kind); 14] = [
 ];
 
 /// These can follow the name of a secret, as in `passwordHash`.
-const SUFFIXES: [&str; 14] =
-    ["value", "hash", "plain", "text", "string", "raw", "base", "b", "bytes", "old", "new", "confirmation", "prod", "dev"];
+const SUFFIXES: [&str; 14] = [
+    "value",
+    "hash",
+    "plain",
+    "text",
+    "string",
+    "raw",
+    "base",
+    "b",
+    "bytes",
+    "old",
+    "new",
+    "confirmation",
+    "prod",
+    "dev",
+];
 
 /// In lower case, and without separators.
 pub(super) fn letters(name: &str) -> String {
-    name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+    name.chars()
+        .filter(char::is_ascii_alphanumeric)
+        .map(|letter| letter.to_ascii_lowercase())
+        .collect()
 }
 
-/// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt key is what a diagnostic quotes.
+/// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt
+/// key is what a diagnostic quotes.
 pub(crate) fn has_secret_ending(name: &str) -> bool {
     let name = letters(name);
     let is_near = |ending: &str, length: usize| {
         let tail = &name[name.len().saturating_sub(length)..];
         // One typo leaves either end as it is, and that is much quicker to check.
-        (tail.starts_with(&ending[..3]) || tail.ends_with(&ending[ending.len() - 3..])) && strsim::osa_distance(tail, ending) <= 1
+        (tail.starts_with(&ending[..3]) || tail.ends_with(&ending[ending.len() - 3..]))
+            && strsim::osa_distance(tail, ending) <= 1
     };
     let mut endings = ENDINGS.iter().map(|(ending, _)| *ending);
-    endings.any(|end| name.ends_with(end) || end.len() >= 8 && (end.len() - 1..=end.len() + 1).any(|length| is_near(end, length)))
+    endings.any(|end| {
+        name.ends_with(end)
+            || end.len() >= 8 && (end.len() - 1..=end.len() + 1).any(|length| is_near(end, length))
+    })
 }
 
-/// The name without its last word, and that word. A word begins after a separator, or at a capital after a small letter.
+/// The name without its last word, and that word. A word begins after a separator, or at a capital
+/// after a small letter.
 fn split_last_word(name: &str) -> (&str, &str) {
     let name = name.trim_end_matches(|letter: char| !letter.is_ascii_alphabetic());
-    let is_start = |pair: &[u8]| !pair[0].is_ascii_alphabetic() || (pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
-    name.split_at(name.as_bytes().windows(2).rposition(is_start).map_or(0, |at| at + 1))
+    let is_start = |pair: &[u8]| {
+        !pair[0].is_ascii_alphabetic()
+            || (pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase())
+    };
+    name.split_at(
+        name.as_bytes()
+            .windows(2)
+            .rposition(is_start)
+            .map_or(0, |at| at + 1),
+    )
 }
 
 /// `None` unless a value of this name is a secret.
 pub(super) fn kind_of(name: &str) -> Option<Kind> {
-    // Test runners print this word before the name of a test. A number after a separator is that of a partition or a host.
-    if name == "PASS" || name.trim_end_matches(|letter: char| letter.is_ascii_digit()).ends_with('-') {
+    // Test runners print this word before the name of a test. A number after a separator is that of
+    // a partition or a host.
+    if name == "PASS"
+        || name
+            .trim_end_matches(|letter: char| letter.is_ascii_digit())
+            .ends_with('-')
+    {
         return None;
     }
     let (mut start, mut last) = split_last_word(name);
-    if SUFFIXES.iter().any(|suffix| last.eq_ignore_ascii_case(suffix)) {
+    if SUFFIXES
+        .iter()
+        .any(|suffix| last.eq_ignore_ascii_case(suffix))
+    {
         (start, last) = split_last_word(start);
     }
     let name = &name[..start.len() + last.len()];
-    let reversed = || name.bytes().rev().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase());
-    let by_ending = ENDINGS.iter().find(|(ending, _)| reversed().take(ending.len()).eq(ending.bytes().rev()));
-    by_ending.or_else(|| LAST_WORDS.iter().find(|(word, _)| last.eq_ignore_ascii_case(word))).map(|(_, kind)| *kind)
+    let reversed = || {
+        name.bytes()
+            .rev()
+            .filter(u8::is_ascii_alphanumeric)
+            .map(|letter| letter.to_ascii_lowercase())
+    };
+    let by_ending = ENDINGS
+        .iter()
+        .find(|(ending, _)| reversed().take(ending.len()).eq(ending.bytes().rev()));
+    by_ending
+        .or_else(|| {
+            LAST_WORDS
+                .iter()
+                .find(|(word, _)| last.eq_ignore_ascii_case(word))
+        })
+        .map(|(_, kind)| *kind)
 }
 
 /// The first name of a secret from this offset on.
@@ -136,7 +190,9 @@ pub(super) fn find(line: &str, mut at: usize, is_in_login_module: bool) -> Optio
         let mut range = word.start..word.start + text.len();
         let kind = if text.eq_ignore_ascii_case("key") {
             // As in "API key".
-            let previous = tail(&line[..word.start]).strip_suffix(' ').and_then(|before| before.rsplit(' ').next());
+            let previous = tail(&line[..word.start])
+                .strip_suffix(' ')
+                .and_then(|before| before.rsplit(' ').next());
             previous.and_then(|previous| kind_of(&format!("{previous}key")))
         } else if is_in_login_module && text.starts_with("user_") {
             Some(Kind::Token)
@@ -160,6 +216,10 @@ pub(super) fn find(line: &str, mut at: usize, is_in_login_module: bool) -> Optio
 #[test]
 fn every_name_of_the_tables_is_found() {
     for (name, kind) in ENDINGS.iter().chain(&LAST_WORDS) {
-        assert_eq!(find(&format!("a db_{name}=b"), 0, false).map(|name| name.kind), Some(*kind), "{name}");
+        assert_eq!(
+            find(&format!("a db_{name}=b"), 0, false).map(|name| name.kind),
+            Some(*kind),
+            "{name}"
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Regular expressions, and the two ways of using them that keep masking linear.
 //!
-//! A search ([`Pattern::find`]) can read a whole line, so its caller continues after the match. Every other test reads only a window of
-//! [`WINDOW_BYTES`].
+//! A search ([`Pattern::find`]) can read a whole line, so its caller continues after the match.
+//! Every other test reads only a window of [`WINDOW_BYTES`].
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -11,7 +11,8 @@ use regex::bytes::{Regex, RegexBuilder};
 
 const WINDOW_BYTES: usize = 200;
 
-/// The syntax is that of the `regex` crate, with ASCII classes and insignificant whitespace. A match must not split a character.
+/// The syntax is that of the `regex` crate, with ASCII classes and insignificant whitespace. A
+/// match must not split a character.
 pub(super) struct Pattern {
     source: Cow<'static, str>,
     regex: OnceLock<Regex>,
@@ -19,21 +20,37 @@ pub(super) struct Pattern {
 
 impl Pattern {
     pub(super) const fn new(source: &'static str) -> Self {
-        Self { source: Cow::Borrowed(source), regex: OnceLock::new() }
+        Self {
+            source: Cow::Borrowed(source),
+            regex: OnceLock::new(),
+        }
     }
 
     pub(super) fn from_string(source: String) -> Self {
-        Self { source: Cow::Owned(source), regex: OnceLock::new() }
+        Self {
+            source: Cow::Owned(source),
+            regex: OnceLock::new(),
+        }
     }
 
     fn regex(&self) -> &Regex {
-        let compile = || RegexBuilder::new(&self.source).unicode(false).ignore_whitespace(true).build();
-        self.regex.get_or_init(|| compile().expect("the patterns are constants, and tests use each of them"))
+        let compile = || {
+            RegexBuilder::new(&self.source)
+                .unicode(false)
+                .ignore_whitespace(true)
+                .build()
+        };
+        self.regex.get_or_init(|| {
+            compile().expect("the patterns are constants, and tests use each of them")
+        })
     }
 
     /// The first match from this offset on.
     pub(super) fn find(&self, text: &str, from: usize) -> Option<Range<usize>> {
-        let found = self.regex().find_at(text.as_bytes(), from).map(|found| found.range());
+        let found = self
+            .regex()
+            .find_at(text.as_bytes(), from)
+            .map(|found| found.range());
         #[cfg(test)]
         super::tests::count_searched(found.as_ref().map_or(text.len(), |found| found.end) - from);
         found

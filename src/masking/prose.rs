@@ -1,4 +1,5 @@
-//! Decides whether the text after the name of a secret is its value, or the rest of a message. Reads only a window of that text.
+//! Decides whether the text after the name of a secret is its value, or the rest of a message.
+//! Reads only a window of that text.
 
 use super::names::{Kind, Name};
 use super::pattern::Pattern;
@@ -21,15 +22,19 @@ pub(super) enum Position {
 /// A shorter word in a sentence is not taken for a secret.
 const WORD_BYTES_MIN: usize = 6;
 
-/// A number of at most this many digits is a count, a status code or a port, unless it is a password.
+/// A number of at most this many digits is a count, a status code or a port, unless it is a
+/// password.
 const PORT_DIGITS: usize = 5;
 const COUNT_DIGITS: usize = 3;
 
 static ESCAPED_LITERAL: Pattern = Pattern::new(r#"^ \\+ ["'`]"#);
 
-static STATUS: Pattern = Pattern::new(r"^ (?: [45]\d\d \x20 [A-Za-z]{2} | \[ (?: Errno \x20 | Error \x20 )? -? \d{1,3} \] \x20 )");
-static LOCATION: Pattern =
-    Pattern::new(r"^ (?: https?:// [^\s?@]* $ | \.{0,2} / (?: app | etc | home | mnt | opt | run | secrets | srv | tmp | usr | var ) / )");
+static STATUS: Pattern = Pattern::new(
+    r"^ (?: [45]\d\d \x20 [A-Za-z]{2} | \[ (?: Errno \x20 | Error \x20 )? -? \d{1,3} \] \x20 )",
+);
+static LOCATION: Pattern = Pattern::new(
+    r"^ (?: https?:// [^\s?@]* $ | \.{0,2} / (?: app | etc | home | mnt | opt | run | secrets | srv | tmp | usr | var ) / )",
+);
 static NEXT_WORD: Pattern = Pattern::new(r#"^ :? \x20 ["(]? [\w/]"#);
 static IDENTIFIER: Pattern = Pattern::new(r"^ [a-z]{1,10} (?: [_.] [a-z]+ | [A-Z] [a-z]+ )* $");
 
@@ -39,12 +44,14 @@ static AFTER_FAILURE: Pattern = Pattern::new(
 );
 
 /// The names that a sentence can have directly before a value.
-static NOUN: Pattern =
-    Pattern::new(r"(?i) (?: password | passwd | passphrase | secret | token | key | bearer | requirepass | masterauth | \x20 by ) $");
+static NOUN: Pattern = Pattern::new(
+    r"(?i) (?: password | passwd | passphrase | secret | token | key | bearer | requirepass | masterauth | \x20 by ) $",
+);
 
 /// What says that a value follows the name. It begins before the name and ends before the value.
-static ANNOUNCEMENT: Pattern =
-    Pattern::new(r"(?i) \b (?: (?: with | using | login \x20 \S+ ) \x20 \S+ | bearer | requirepass | masterauth ) \x20 $");
+static ANNOUNCEMENT: Pattern = Pattern::new(
+    r"(?i) \b (?: (?: with | using | login \x20 \S+ ) \x20 \S+ | bearer | requirepass | masterauth ) \x20 $",
+);
 
 /// Whether this whole value is no secret, wherever it stands.
 pub(super) fn is_harmless(name: &str, kind: Kind, value: &str) -> bool {
@@ -56,7 +63,11 @@ pub(super) fn is_harmless(name: &str, kind: Kind, value: &str) -> bool {
     // Kafka's requests have an API key too.
     let is_api = || name.to_ascii_lowercase().ends_with("key") && words::is_api_name(value);
     words::is_placeholder(value)
-        || if kind == Kind::Password { words::is_kafka_error(value) } else { words::is_error_name(value) }
+        || if kind == Kind::Password {
+            words::is_kafka_error(value)
+        } else {
+            words::is_error_name(value)
+        }
         || (value.len() <= digits_max && value.bytes().all(|byte| byte.is_ascii_digit()))
         || (name == "PWD" && value.starts_with('/'))
         || is_api()
@@ -64,7 +75,9 @@ pub(super) fn is_harmless(name: &str, kind: Kind, value: &str) -> bool {
 
 /// Whether this first word of an `Authorization` header can be its scheme.
 pub(super) fn is_scheme(word: &str) -> bool {
-    ["bearer", "basic", "token", "negotiate"].iter().any(|scheme| word.eq_ignore_ascii_case(scheme))
+    ["bearer", "basic", "token", "negotiate"]
+        .iter()
+        .any(|scheme| word.eq_ignore_ascii_case(scheme))
         || (word.starts_with(char::is_uppercase) && !words::is_common(word))
 }
 
@@ -87,7 +100,8 @@ pub(super) fn is_secret(line: &str, name: &Name, value: &str, position: Position
     match position {
         Position::Assigned => is_quoted || name.kind == Kind::Password || !words::is_common(word),
         Position::AfterColon => {
-            let can_be_plain = name.kind == Kind::Password && !AFTER_FAILURE.is_in_tail(&line[..name.range.start]);
+            let can_be_plain =
+                name.kind == Kind::Password && !AFTER_FAILURE.is_in_tail(&line[..name.range.start]);
             is_quoted || !(STATUS.is_in_head(value) || is_message(word, rest, can_be_plain))
         }
         Position::InList => !IDENTIFIER.is_in_head(word),
@@ -97,23 +111,35 @@ pub(super) fn is_secret(line: &str, name: &Name, value: &str, position: Position
             let is_object = name_text.eq_ignore_ascii_case("secret");
             let is_password = name.kind == Kind::Password && !is_object;
             if is_quoted {
-                return is_password || words::is_generated(word) || (word.len() >= WORD_BYTES_MIN && !is_object && !value.starts_with('`'));
+                return is_password
+                    || words::is_generated(word)
+                    || (word.len() >= WORD_BYTES_MIN && !is_object && !value.starts_with('`'));
             }
-            let is_other = word.starts_with(['/', '(', '[', '<']) || word.contains("://") || word.trim_end_matches('=').contains('=');
+            let is_other = word.starts_with(['/', '(', '[', '<'])
+                || word.contains("://")
+                || word.trim_end_matches('=').contains('=');
             if is_other || word.len() < WORD_BYTES_MIN || words::is_common(word) {
                 return false;
             }
             let is_announced = ANNOUNCEMENT.is_in_tail(&line[..line.len() - value.len()]);
-            is_announced || (!words::is_english(word) && (words::is_generated(word) || (is_password && !words::is_plain(word))))
+            is_announced
+                || (!words::is_english(word)
+                    && (words::is_generated(word) || (is_password && !words::is_plain(word))))
         }
     }
 }
 
-/// Whether a message begins with this word. `can_be_plain`: the secret can be spelt like a short word.
+/// Whether a message begins with this word. `can_be_plain`: the secret can be spelt like a short
+/// word.
 fn is_message(word: &str, rest: &str, can_be_plain: bool) -> bool {
-    if words::is_common(word) || words::is_error_name(word) || LOCATION.is_in_head(word) || (!can_be_plain && words::is_constant(word)) {
+    if words::is_common(word)
+        || words::is_error_name(word)
+        || LOCATION.is_in_head(word)
+        || (!can_be_plain && words::is_constant(word))
+    {
         return true;
     }
-    let has_more_words = NEXT_WORD.is_in_head(rest) && (rest.starts_with(':') || !values::starts_with_field(&rest[1..]));
+    let has_more_words = NEXT_WORD.is_in_head(rest)
+        && (rest.starts_with(':') || !values::starts_with_field(&rest[1..]));
     has_more_words && (words::is_english(word) || (!can_be_plain && words::is_plain(word)))
 }

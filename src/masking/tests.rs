@@ -11,7 +11,10 @@ const FORMS: &str = include_str!("../../tests/support/secret_forms.txt");
 const ORDINARY: &str = include_str!("../../tests/support/ordinary_lines.txt");
 
 fn forms() -> impl Iterator<Item = String> {
-    FORMS.lines().filter(|line| !line.starts_with('#')).map(|line| line.replace("<newline>", "\n"))
+    FORMS
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(|line| line.replace("<newline>", "\n"))
 }
 
 #[test]
@@ -34,14 +37,22 @@ fn only_the_secret_is_masked() {
         "Property: shop.password\n    Value: \"{}\"\n    Reason: size must be at least 32",
         "  '--password',\n  '{}',\n  'shop'",
     ] {
-        assert_eq!(Masked::new(&text.replace("{}", "made-up")).0, text.replace("{}", MASK));
+        assert_eq!(
+            Masked::new(&text.replace("{}", "made-up")).0,
+            text.replace("{}", MASK)
+        );
     }
 }
 
 #[test]
 fn error_names_status_codes_and_prose_stay_as_they_are() {
     let mut masker = Masker::default();
-    let changed = Vec::from_iter(ORDINARY.lines().map(|line| (masker.mask(line), line)).filter(|(masked, line)| masked != line));
+    let changed = Vec::from_iter(
+        ORDINARY
+            .lines()
+            .map(|line| (masker.mask(line), line))
+            .filter(|(masked, line)| masked != line),
+    );
     assert!(changed.is_empty(), "{changed:#?}");
 }
 
@@ -55,7 +66,10 @@ fn every_kafka_error_stays_after_a_name() {
             }
             constant.push(letter.to_ascii_uppercase());
         }
-        for text in [format!("topic user-auth: {constant}"), format!("{{reset-password={constant}, a=b}}")] {
+        for text in [
+            format!("topic user-auth: {constant}"),
+            format!("{{reset-password={constant}, a=b}}"),
+        ] {
             assert_eq!(Masked::new(&text).0, text);
         }
     }
@@ -64,24 +78,40 @@ fn every_kafka_error_stays_after_a_name() {
 #[test]
 fn a_private_key_that_is_cut_off_hides_no_later_error() {
     let body = "Ab0+".repeat(16);
-    let text = format!("db | -----BEGIN RSA PRIVATE KEY-----\ndb | {body}\ndb | {body}\ndb | FATAL giving up\n");
+    let text = format!(
+        "db | -----BEGIN RSA PRIVATE KEY-----\ndb | {body}\ndb | {body}\ndb | FATAL giving up\n"
+    );
     assert_eq!(Masked::new(&text).0, text.replace(&body, MASK));
 }
 
 #[test]
 fn a_default_password_is_masked_only_after_a_name() {
     let mut masker = Masker::new(secrets_of([("POSTGRES_PASSWORD", "postgres")]));
-    assert_eq!(masker.mask("postgres:5432 refused password=postgres"), "postgres:5432 refused password=********");
+    assert_eq!(
+        masker.mask("postgres:5432 refused password=postgres"),
+        "postgres:5432 refused password=********"
+    );
 }
 
 #[test]
 fn the_program_decides_which_argument_is_a_password() {
     let secrets = |command: &[&'static str]| {
         let mut arguments = Arguments::default();
-        Vec::from_iter(command.iter().flat_map(|word| arguments.secrets_in(word).into_iter().map(|range| &word[range])))
+        Vec::from_iter(command.iter().flat_map(|word| {
+            arguments
+                .secrets_in(word)
+                .into_iter()
+                .map(|range| &word[range])
+        }))
     };
-    assert_eq!(secrets(&["/usr/bin/mysql", "-uapp", "-pone", "shop"]), ["one"]);
-    assert_eq!(secrets(&["sshpass", "-p", "one two", "ssh", "-p", "22"]), ["one two"]);
+    assert_eq!(
+        secrets(&["/usr/bin/mysql", "-uapp", "-pone", "shop"]),
+        ["one"]
+    );
+    assert_eq!(
+        secrets(&["sshpass", "-p", "one two", "ssh", "-p", "22"]),
+        ["one two"]
+    );
     assert_eq!(secrets(&["kcat", "-p", "3", "-P", "-a", "x"]), [""; 0]);
 }
 
@@ -117,7 +147,8 @@ fn twice_the_text_takes_twice_the_work() {
         "token=\\\"%5C%22",
         "password:\n",
     ] {
-        // The windows at the end of the text are shorter, so the ratio is a little over 2. A quadratic search makes it nearly 4.
+        // The windows at the end of the text are shorter, so the ratio is a little over 2. A
+        // quadratic search makes it nearly 4.
         let once = searched(part, 4_000);
         let twice = searched(part, 8_000);
         assert!(twice * 10 < once * 22, "{part:?}: {once} and {twice} bytes");
@@ -141,13 +172,22 @@ fn a_value_that_was_handed_over_is_masked_in_any_encoding() {
 
 #[test]
 fn variables_give_their_secrets() {
-    let variables = [("DB_PASS", "one!"), ("URL", "amqp://me:two@host"), ("PWD", "/srv"), ("USE_TOKEN", "true"), ("MODE", "fast")];
+    let variables = [
+        ("DB_PASS", "one!"),
+        ("URL", "amqp://me:two@host"),
+        ("PWD", "/srv"),
+        ("USE_TOKEN", "true"),
+        ("MODE", "fast"),
+    ];
     assert_eq!(secrets_of(variables), ["one!", "two"]);
 }
 
 #[test]
 fn stored_text_is_masked_when_it_is_read() {
-    assert_eq!(serde_json::from_str::<Masked>(r#""{ password: 'cut off her""#).unwrap(), "{ password: '********");
+    assert_eq!(
+        serde_json::from_str::<Masked>(r#""{ password: 'cut off her""#).unwrap(),
+        "{ password: '********"
+    );
 }
 
 proptest! {
@@ -164,9 +204,14 @@ proptest! {
             for text in [plain, in_json, twice] {
                 // An application's output arrives line by line.
                 let mut masker = Masker::default();
-                let masked = Vec::from_iter(text.lines().map(|line| masker.mask(line).0)).join("\n");
-                let is_kept = |part: &str| masked.matches(part).count() > form.matches(part).count();
-                prop_assert!(!is_kept(&secret[..5]) && !is_kept(&secret[secret.len() - 5..]), "{text}\n{masked}");
+                let masked =
+                    Vec::from_iter(text.lines().map(|line| masker.mask(line).0)).join("\n");
+                let is_kept =
+                    |part: &str| masked.matches(part).count() > form.matches(part).count();
+                prop_assert!(
+                    !is_kept(&secret[..5]) && !is_kept(&secret[secret.len() - 5..]),
+                    "{text}\n{masked}"
+                );
                 prop_assert_eq!(&Masked::new(&masked).0, &masked);
             }
         }
@@ -175,11 +220,20 @@ proptest! {
 
 proptest! {
     #[test]
-    fn a_password_can_have_spaces_and_punctuation(secret in r"[hjqxz]{4}([ ,;:@/'=&(\[<]?[hjqxz]{4}){2}") {
+    fn a_password_can_have_spaces_and_punctuation(
+        secret in r"[hjqxz]{4}([ ,;:@/'=&(\[<]?[hjqxz]{4}){2}"
+    ) {
         let nested = format!("Some(Login {{ pass: Some({secret:?}) }})");
-        for text in [format!("password: {secret:?}, x"), format!("{{'password': '{secret}'}}"), nested] {
+        for text in [
+            format!("password: {secret:?}, x"),
+            format!("{{'password': '{secret}'}}"),
+            nested,
+        ] {
             let masked = Masked::new(&text);
-            prop_assert!(!masked.contains(&secret[..4]) && !masked.contains(&secret[secret.len() - 4..]), "{masked}");
+            prop_assert!(
+                !masked.contains(&secret[..4]) && !masked.contains(&secret[secret.len() - 4..]),
+                "{masked}"
+            );
             prop_assert_eq!(masked.matches(MASK).count(), 1);
         }
     }
@@ -188,7 +242,10 @@ proptest! {
     fn any_text_can_be_masked(
         text in r#"(password|Bearer|Basic|-u|mysql|-p|key|value|for|x|,|\t|=|:| |"|'|\\|\n|%|C3|u00|ü|\[|\)|://|@|<|>|-----BEGIN PRIVATE KEY-----|-----END){0,24}"#
     ) {
-        prop_assert_eq!(Masker::new(["ü"]).mask(&text).matches('\n').count(), text.matches('\n').count());
+        prop_assert_eq!(
+            Masker::new(["ü"]).mask(&text).matches('\n').count(),
+            text.matches('\n').count()
+        );
     }
 }
 
@@ -211,9 +268,15 @@ fn no_gap_uncovers_a_secret() {
     let body = secret.repeat(4);
     let longer = [
         format!("-----BEGIN PRIVATE KEY-----\n{body}\n{body}\n{secret}\n-----END PRIVATE KEY-----"),
-        format!("INFO ------BEGIN RSA PRIVATE KEY-----\nINFO {body}\nINFO {body}\nINFO -----END RSA PRIVATE KEY-----"),
+        format!(
+            "INFO ------BEGIN RSA PRIVATE KEY-----\nINFO {body}\nINFO {body}\nINFO -----END RSA \
+             PRIVATE KEY-----"
+        ),
         format!("db:\n  password: |\n    {secret}\n    {secret}\n    {secret}\n  host: db"),
-        format!("a.PlainLoginModule required\n  serviceName=kafka\n  user_ann=\"{secret}\"\n  user_bob=\"{secret}\";"),
+        format!(
+            "a.PlainLoginModule required\n  serviceName=kafka\n  user_ann=\"{secret}\"\n  \
+             user_bob=\"{secret}\";"
+        ),
         format!("redis-cli \\\n-h cache \\\n-n 1 \\\n-a {secret}"),
         format!("command:\n- redis-cli\n- --tls\n- -a\n- {secret}"),
     ];
@@ -225,7 +288,10 @@ fn no_gap_uncovers_a_secret() {
         for end in 1..lines.len() {
             for start in 0..end {
                 let saved = masked_around(&lines, start..end);
-                assert!(saved.iter().all(|line| !line.contains(secret)), "without lines {start}..{end}: {saved:?}");
+                assert!(
+                    saved.iter().all(|line| !line.contains(secret)),
+                    "without lines {start}..{end}: {saved:?}"
+                );
                 gaps += 1;
             }
         }
@@ -235,7 +301,20 @@ fn no_gap_uncovers_a_secret() {
 
 #[test]
 fn ordinary_lines_after_a_gap_stay_readable() {
-    let lines = ["-----BEGIN PRIVATE KEY-----", "-----END PRIVATE KEY-----", "ERROR no leader", "\tat a.B", "{\"a\":1}", "\tat c.D"];
-    assert_eq!(masked_around(&lines, 1..3)[1..], ["\t********", "{\"a\":1}", "\tat c.D"]);
-    assert_eq!(masked_around(&[" INFO sent", " INFO done"], 0..1), [" INFO done"]);
+    let lines = [
+        "-----BEGIN PRIVATE KEY-----",
+        "-----END PRIVATE KEY-----",
+        "ERROR no leader",
+        "\tat a.B",
+        "{\"a\":1}",
+        "\tat c.D",
+    ];
+    assert_eq!(
+        masked_around(&lines, 1..3)[1..],
+        ["\t********", "{\"a\":1}", "\tat c.D"]
+    );
+    assert_eq!(
+        masked_around(&[" INFO sent", " INFO done"], 0..1),
+        [" INFO done"]
+    );
 }

@@ -56,10 +56,12 @@ pub(crate) trait Members: Debug + Send + Sync {
 
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError>;
 
-    /// Records a new size without starting or stopping anything. Returns the old size and the running members.
+    /// Records a new size without starting or stopping anything. Returns the old size and the
+    /// running members.
     fn resize(&self, size: u32) -> (u32, Vec<u32>);
 
-    /// Succeeds if the group was seen stable after `since` and still is. Otherwise returns the reason.
+    /// Succeeds if the group was seen stable after `since` and still is. Otherwise returns the
+    /// reason.
     fn stable_since(&self, since: Moment) -> Result<(), String>;
 }
 
@@ -74,12 +76,18 @@ pub(crate) struct Control {
 
 impl Control {
     pub(crate) fn is_used(&self, usage: &Usage) -> bool {
-        usage.apps.iter().filter_map(|name| self.groups.get(name)).any(|app| app.uses(usage.feature))
+        usage
+            .apps
+            .iter()
+            .filter_map(|name| self.groups.get(name))
+            .any(|app| app.uses(usage.feature))
     }
 
     pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
         for (name, group) in &self.groups {
-            group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}"))?;
+            group
+                .stable_since(since)
+                .map_err(|reason| format!("group `{name}`: {reason}"))?;
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
-//! The heartbeats that chaos sends to every other process that writes to the brokers: the Java driver, workers, and members with an output.
+//! The heartbeats that chaos sends to every other process that writes to the brokers: the Java
+//! driver, workers, and members with an output.
 //!
-//! Only chaos watches the brokers' disks. A writer therefore exits when the heartbeats stop, as they do after Ctrl-Z.
+//! Only chaos watches the brokers' disks. A writer therefore exits when the heartbeats stop, as
+//! they do after Ctrl-Z.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! A consumer group member as a process: its protocol, how it is launched and signalled, and the librdkafka program itself.
+//! A consumer group member as a process: its protocol, how it is launched and signalled, and the
+//! librdkafka program itself.
 //!
 //! `engine::members` interprets its events. The Java program is in `clients/java`.
 

@@ -1,4 +1,5 @@
-//! A member's settings and the events that it reports. `src/member/PROTOCOL.md` specifies the events.
+//! A member's settings and the events that it reports. `src/member/PROTOCOL.md` specifies the
+//! events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,21 +28,45 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// The Java program has no JSON parser. It reads `NAME:BASE64` words, and every name comes from a fixed list.
+    /// The Java program has no JSON parser. It reads `NAME:BASE64` words, and every name comes from
+    /// a fixed list.
     pub(super) fn for_java(&self) -> String {
         let mut own = vec![
             ("group", self.group.clone()),
-            ("topics", self.topics.iter().map(TopicName::as_str).collect::<Vec<_>>().join(",")),
+            (
+                "topics",
+                self.topics
+                    .iter()
+                    .map(TopicName::as_str)
+                    .collect::<Vec<_>>()
+                    .join(","),
+            ),
             ("process", self.process.as_nanos().to_string()),
             ("on-assign", self.on_assign.as_nanos().to_string()),
             ("commit", self.commit.name().to_owned()),
         ];
-        own.extend(self.output.as_ref().map(|topic| ("output", topic.to_string())));
+        own.extend(
+            self.output
+                .as_ref()
+                .map(|topic| ("output", topic.to_string())),
+        );
         own.extend(self.transaction.iter().flat_map(java_transaction));
-        let word = |prefix: &str, name: &str, value: &String| format!("{prefix}{name}:{} ", BASE64_STANDARD.encode(value));
-        let consumer = self.consumer.iter().map(|(name, value)| word("consumer.", name, value));
-        let producer = self.producer.iter().map(|(name, value)| word("producer.", name, value));
-        own.iter().map(|(name, value)| word("", name, value)).chain(consumer).chain(producer).collect()
+        let word = |prefix: &str, name: &str, value: &String| {
+            format!("{prefix}{name}:{} ", BASE64_STANDARD.encode(value))
+        };
+        let consumer = self
+            .consumer
+            .iter()
+            .map(|(name, value)| word("consumer.", name, value));
+        let producer = self
+            .producer
+            .iter()
+            .map(|(name, value)| word("producer.", name, value));
+        own.iter()
+            .map(|(name, value)| word("", name, value))
+            .chain(consumer)
+            .chain(producer)
+            .collect()
     }
 }
 
@@ -64,7 +89,11 @@ pub(crate) struct Line {
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "name", rename_all = "snake_case", rename_all_fields = "camelCase")]
+#[serde(
+    tag = "name",
+    rename_all = "snake_case",
+    rename_all_fields = "camelCase"
+)]
 pub(crate) enum MemberEvent {
     StartupComplete {
         version: Option<String>,
@@ -141,7 +170,10 @@ pub(crate) struct Consumed {
 
 impl Consumed {
     pub(crate) fn name(&self) -> TopicPartition {
-        TopicPartition { topic: self.topic.clone(), partition: self.partition }
+        TopicPartition {
+            topic: self.topic.clone(),
+            partition: self.partition,
+        }
     }
 }
 
@@ -169,18 +201,31 @@ impl Line {
         };
         let is_valid = match &line.event {
             MemberEvent::RecordsConsumed { partitions, .. } => partitions.iter().all(is_range),
-            MemberEvent::Positions { offsets, .. } => offsets.iter().all(|position| (0..NUMBER_MAX).contains(&position.offset)),
-            MemberEvent::OffsetsCommitted { duration_us: Some(us), .. } | MemberEvent::Heartbeat { commit_us: Some(us) } => {
-                *us < NUMBER_MAX.unsigned_abs()
+            MemberEvent::Positions { offsets, .. } => offsets
+                .iter()
+                .all(|position| (0..NUMBER_MAX).contains(&position.offset)),
+            MemberEvent::OffsetsCommitted {
+                duration_us: Some(us),
+                ..
             }
-            MemberEvent::Observed { observations, warnings } => observations
+            | MemberEvent::Heartbeat {
+                commit_us: Some(us),
+            } => *us < NUMBER_MAX.unsigned_abs(),
+            MemberEvent::Observed {
+                observations,
+                warnings,
+            } => observations
                 .iter()
                 .map(|observation| observation.count)
                 .chain(warnings.iter().map(|(count, _)| *count))
                 .all(|count| count < 1 << 32),
             _ => true,
         };
-        if is_valid && line.clock_us.is_none_or(is_time) { Ok(line) } else { Err("an offset, size or time is out of range".to_owned()) }
+        if is_valid && line.clock_us.is_none_or(is_time) {
+            Ok(line)
+        } else {
+            Err("an offset, size or time is out of range".to_owned())
+        }
     }
 }
 
@@ -195,19 +240,49 @@ mod tests {
     #[test]
     fn the_events_of_verifiable_clients_need_no_further_fields() {
         let range = r#"{"topic":"t","partition":1,"count":3,"minOffset":4,"maxOffset":6}"#;
-        let consumed = event(&format!(r#"{{"timestamp":1,"name":"records_consumed","count":3,"partitions":[{range}]}}"#));
-        assert!(matches!(consumed, Ok(MemberEvent::RecordsConsumed { partitions, .. }) if partitions[0].max_offset == 6));
-        assert_eq!(event(r#"{"name":"startup_complete"}"#), Ok(MemberEvent::StartupComplete { version: None }));
-        assert_eq!(event(r#"{"name":"shutdown_complete","timestamp":1}"#), Ok(MemberEvent::ShutdownComplete));
-        assert_eq!(event(r#"{"name":"record_data","key":null}"#), Ok(MemberEvent::Unknown));
+        let consumed = event(&format!(
+            r#"{{"timestamp":1,"name":"records_consumed","count":3,"partitions":[{range}]}}"#
+        ));
+        assert!(matches!(
+            consumed,
+            Ok(MemberEvent::RecordsConsumed { partitions, .. }) if partitions[0].max_offset == 6
+        ));
+        assert_eq!(
+            event(r#"{"name":"startup_complete"}"#),
+            Ok(MemberEvent::StartupComplete { version: None })
+        );
+        assert_eq!(
+            event(r#"{"name":"shutdown_complete","timestamp":1}"#),
+            Ok(MemberEvent::ShutdownComplete)
+        );
+        assert_eq!(
+            event(r#"{"name":"record_data","key":null}"#),
+            Ok(MemberEvent::Unknown)
+        );
     }
 
     #[test]
     fn impossible_ranges_and_other_text_are_rejected() {
         for (min, max) in [(5, 4), (-1, 3), (0, i64::MAX), (i64::MAX, i64::MAX)] {
-            let range = format!(r#"{{"topic":"t","partition":1,"minOffset":{min},"maxOffset":{max}}}"#);
-            assert!(event(&format!(r#"{{"name":"records_consumed","count":1,"partitions":[{range}]}}"#)).is_err(), "{range}");
+            let range =
+                format!(r#"{{"topic":"t","partition":1,"minOffset":{min},"maxOffset":{max}}}"#);
+            assert!(
+                event(&format!(
+                    r#"{{"name":"records_consumed","count":1,"partitions":[{range}]}}"#
+                ))
+                .is_err(),
+                "{range}"
+            );
         }
-        assert!(["Segmentation fault", "{}", "[1]", r#"{"name":"group_joined"}"#].into_iter().all(|text| event(text).is_err()));
+        assert!(
+            [
+                "Segmentation fault",
+                "{}",
+                "[1]",
+                r#"{"name":"group_joined"}"#
+            ]
+            .into_iter()
+            .all(|text| event(text).is_err())
+        );
     }
 }

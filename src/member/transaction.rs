@@ -1,6 +1,8 @@
-//! Transaction calls on a librdkafka producer, with the retries that its documentation prescribes. Blocking.
+//! Transaction calls on a librdkafka producer, with the retries that its documentation prescribes.
+//! Blocking.
 //!
-//! Used by members and by the librdkafka producer engine. Another thread must serve the producer's delivery reports.
+//! Used by members and by the librdkafka producer engine. Another thread must serve the producer's
+//! delivery reports.
 
 use std::time::Duration;
 
@@ -14,7 +16,10 @@ pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 const BACKOFF: Duration = Duration::from_millis(1);
 
-pub(crate) fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
+pub(crate) fn retry(
+    gives_up: &dyn Fn() -> bool,
+    call: impl Fn() -> KafkaResult<()>,
+) -> KafkaResult<()> {
     loop {
         match call() {
             Err(KafkaError::Flush(_)) if !gives_up() => {}
@@ -25,7 +30,8 @@ pub(crate) fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<
     }
 }
 
-/// Commits or aborts. It flushes first, so that aborted records reach the log. After an error the producer is unusable.
+/// Commits or aborts. It flushes first, so that aborted records reach the log. After an error the
+/// producer is unusable.
 pub(crate) fn end<C: ProducerContext>(
     producer: &impl Producer<C>,
     commits: bool,
@@ -39,5 +45,6 @@ pub(crate) fn end<C: ProducerContext>(
             result => return result.map(|()| TransactionOutcome::Committed),
         }
     }
-    retry(gives_up, || producer.abort_transaction(ATTEMPT_TIMEOUT)).map(|()| TransactionOutcome::Aborted)
+    retry(gives_up, || producer.abort_transaction(ATTEMPT_TIMEOUT))
+        .map(|()| TransactionOutcome::Aborted)
 }

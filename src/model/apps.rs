@@ -27,7 +27,8 @@ pub(crate) struct ComposeService {
     pub(crate) with: Vec<String>,
     /// The host name that leads to `listen` in the container.
     pub(crate) kafka_host: String,
-    /// Bind mounts that are replaced with new volumes, each by its path on the host or in the container.
+    /// Bind mounts that are replaced with new volumes, each by its path on the host or in the
+    /// container.
     pub(crate) private_mounts: Vec<String>,
     /// Bind mounts that the run may write to while another container uses them.
     pub(crate) shared_mounts: Vec<String>,
@@ -38,13 +39,15 @@ pub(crate) struct ComposeService {
 pub(crate) struct AppSecurity {
     pub(crate) has_tls: bool,
     pub(crate) has_sasl: bool,
-    /// PEM files with the proxy's certificate chain and key, relative to the plan. If empty, they are generated.
+    /// PEM files with the proxy's certificate chain and key, relative to the plan. If empty, they
+    /// are generated.
     pub(crate) certificate: Vec<String>,
     /// The lifetime of SASL sessions.
     pub(crate) session: Option<Duration>,
 }
 
-/// Which faults of names and credentials can apply to an application or an observed group, and which of them the plan has.
+/// Which faults of names and credentials can apply to an application or an observed group, and
+/// which of them the plan has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClientAccess {
     /// It can be given a name server of its own.
@@ -129,6 +132,9 @@ impl Usage {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, apps) = text.strip_suffix(')')?.split_once('(')?;
         let (_, feature) = Self::NAMES.into_iter().find(|(known, _)| *known == name)?;
-        Some(Self { apps: apps.split(',').map(|app| app.trim().to_owned()).collect(), feature })
+        Some(Self {
+            apps: apps.split(',').map(|app| app.trim().to_owned()).collect(),
+            feature,
+        })
     }
 }

@@ -13,7 +13,10 @@ pub(crate) enum BootstrapServer {
 impl BootstrapServer {
     /// The ID in `broker(ID)`.
     pub(crate) fn broker_in(text: &str) -> Option<u16> {
-        text.strip_prefix("broker(")?.strip_suffix(')')?.parse().ok()
+        text.strip_prefix("broker(")?
+            .strip_suffix(')')?
+            .parse()
+            .ok()
     }
 
     /// The entries as a plan writes them.

@@ -25,7 +25,8 @@ pub struct ClusterConfig {
     pub network: NetworkMode,
     pub(crate) disk: Option<SmallDisk>,
     pub security: Option<SecuritySpec>,
-    /// The number of brokers that steps add. They are created with the others, and have the next IDs.
+    /// The number of brokers that steps add. They are created with the others, and have the next
+    /// IDs.
     pub(crate) joining: u16,
     pub links: LinkNeeds,
     /// The releases that steps install.
@@ -63,11 +64,17 @@ impl Default for ClusterConfig {
 impl ClusterConfig {
     /// The IDs of the brokers that steps add, in order.
     pub fn joiners(&self) -> Vec<BrokerId> {
-        (self.layout.first_free().0..).take(self.joining.into()).map(BrokerId).collect()
+        (self.layout.first_free().0..)
+            .take(self.joining.into())
+            .map(BrokerId)
+            .collect()
     }
 
     pub(crate) fn release(&self) -> Release {
-        Release { kafka: self.kafka.clone(), image: self.image.clone() }
+        Release {
+            kafka: self.kafka.clone(),
+            image: self.image.clone(),
+        }
     }
 
     /// Whether it can be reset to its initial state for another run.
@@ -77,7 +84,11 @@ impl ClusterConfig {
 
     /// The first image that the plan itself names. Running it needs the user's permission.
     pub(crate) fn own_image(&self) -> Option<&String> {
-        self.image.as_ref().or_else(|| self.upgrades.iter().find_map(|release| release.image.as_ref()))
+        self.image.as_ref().or_else(|| {
+            self.upgrades
+                .iter()
+                .find_map(|release| release.image.as_ref())
+        })
     }
 }
 
@@ -103,8 +114,8 @@ pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
     kafka.starts_with("3.")
 }
 
-/// A second log directory for one broker, on a separate disk that is small enough to fill. It is in memory and is emptied when the
-/// container starts.
+/// A second log directory for one broker, on a separate disk that is small enough to fill. It is in
+/// memory and is emptied when the container starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SmallDisk {
     /// The broker that has the disk.
@@ -147,9 +158,12 @@ impl Layout {
     pub(crate) fn controllers(self) -> Vec<BrokerId> {
         match self {
             Self::Combined { .. } => self.brokers(),
-            Self::Dedicated { brokers, controllers } => {
-                (1..=i32::from(controllers)).map(|offset| BrokerId(i32::from(brokers) + offset)).collect()
-            }
+            Self::Dedicated {
+                brokers,
+                controllers,
+            } => (1..=i32::from(controllers))
+                .map(|offset| BrokerId(i32::from(brokers) + offset))
+                .collect(),
         }
     }
 
@@ -157,7 +171,11 @@ impl Layout {
     pub(crate) fn nodes(self) -> Vec<BrokerId> {
         match self {
             Self::Combined { .. } => self.brokers(),
-            Self::Dedicated { .. } => self.brokers().into_iter().chain(self.controllers()).collect(),
+            Self::Dedicated { .. } => self
+                .brokers()
+                .into_iter()
+                .chain(self.controllers())
+                .collect(),
         }
     }
 

@@ -24,7 +24,15 @@ pub struct ConsumerSpec {
 impl ConsumerSpec {
     /// One native client that reads from the start of the load.
     pub fn new(name: String, topics: Vec<TopicName>) -> Self {
-        Self { name, topics, count: 1, fan_out: 1, engine: ConsumerEngine::Native, backlog_records: None, config: BTreeMap::new() }
+        Self {
+            name,
+            topics,
+            count: 1,
+            fan_out: 1,
+            engine: ConsumerEngine::Native,
+            backlog_records: None,
+            config: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn clients(&self) -> u32 {

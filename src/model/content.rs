@@ -36,7 +36,14 @@ pub(crate) enum FileFormat {
 }
 
 impl FileFormat {
-    pub(crate) const ALL: [Self; 6] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64, Self::Console, Self::Csv];
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Lines,
+        Self::Json,
+        Self::Kcat,
+        Self::Base64,
+        Self::Console,
+        Self::Csv,
+    ];
 
     /// As in a plan.
     pub(crate) fn name(self) -> &'static str {
@@ -95,14 +102,26 @@ pub(crate) struct RegistrySpec {
 
 impl ContentSpec {
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
-        let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
+        let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value {
+            Some(path)
+        } else {
+            None
+        };
         value
             .into_iter()
-            .chain(self.schema.iter().flat_map(|schema| schema.imports.iter().chain([&schema.schema_file])))
+            .chain(
+                self.schema
+                    .iter()
+                    .flat_map(|schema| schema.imports.iter().chain([&schema.schema_file])),
+            )
             .map(String::as_str)
     }
 
     pub(crate) fn registry(&self) -> Option<&RegistrySpec> {
-        if let SchemaId::Registry(registry) = &self.schema.as_ref()?.id { Some(registry) } else { None }
+        if let SchemaId::Registry(registry) = &self.schema.as_ref()?.id {
+            Some(registry)
+        } else {
+            None
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! `[[flow]]`, `[[check]]` and `[[helper]]`: what the applications must achieve, and the programs around them.
+//! `[[flow]]`, `[[check]]` and `[[helper]]`: what the applications must achieve, and the programs
+//! around them.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ pub(crate) struct FlowsAndCommands {
     pub(crate) flows: Vec<FlowSpec>,
     pub(crate) checks: Vec<CheckSpec>,
     pub(crate) helpers: Vec<HelperSpec>,
-    /// How long the applications may keep working after the load ends. Zero if nothing verifies their results.
+    /// How long the applications may keep working after the load ends. Zero if nothing verifies
+    /// their results.
     pub(crate) settle: Duration,
 }
 
@@ -22,10 +24,21 @@ impl FlowsAndCommands {
     /// Every program, with the name of its table.
     pub(crate) fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
         let of_flows = self.flows.iter().flat_map(|flow| {
-            flow.before.iter().chain(flow.from.command()).chain(flow.to.command()).map(|program| (flow.name.as_str(), program))
+            flow.before
+                .iter()
+                .chain(flow.from.command())
+                .chain(flow.to.command())
+                .map(|program| (flow.name.as_str(), program))
         });
-        let of_checks = self.checks.iter().map(|check| (check.name.as_str(), &check.program));
-        of_flows.chain(of_checks).chain(self.helpers.iter().map(|helper| (helper.name.as_str(), &helper.program)))
+        let of_checks = self
+            .checks
+            .iter()
+            .map(|check| (check.name.as_str(), &check.program));
+        of_flows.chain(of_checks).chain(
+            self.helpers
+                .iter()
+                .map(|helper| (helper.name.as_str(), &helper.program)),
+        )
     }
 }
 
@@ -60,11 +73,19 @@ pub(crate) enum FlowEnd {
 
 impl FlowEnd {
     pub(crate) fn command(&self) -> Option<&Program> {
-        if let Self::Command(program) = self { Some(program) } else { None }
+        if let Self::Command(program) = self {
+            Some(program)
+        } else {
+            None
+        }
     }
 
     pub(crate) fn topic(&self) -> Option<&TopicName> {
-        if let Self::Topic(topic) = self { Some(topic) } else { None }
+        if let Self::Topic(topic) = self {
+            Some(topic)
+        } else {
+            None
+        }
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -108,7 +129,11 @@ impl IdSource {
             "value" => Self::Value,
             "offset" => Self::Offset,
             _ if text.starts_with('/') => Self::Pointer(text.to_owned()),
-            _ => Self::Header(text.strip_prefix("header:").filter(|name| !name.is_empty())?.to_owned()),
+            _ => Self::Header(
+                text.strip_prefix("header:")
+                    .filter(|name| !name.is_empty())?
+                    .to_owned(),
+            ),
         })
     }
 }
@@ -133,7 +158,8 @@ pub(crate) struct HelperSpec {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum HelperRole {
-    /// It starts before the applications, which wait until it is ready, and it stops after the checks.
+    /// It starts before the applications, which wait until it is ready, and it stops after the
+    /// checks.
     Service(Readiness),
     /// It runs for the time of the load, which waits until this local port accepts connections.
     Driver(Option<u16>),

@@ -13,18 +13,28 @@ pub enum EngineKind {
 
 impl EngineKind {
     /// All kinds with their names in plans and results.
-    pub(crate) const ALL: [(Self, &'static str); 3] = [(Self::Native, "native"), (Self::Librdkafka, "librdkafka"), (Self::Java, "java")];
+    pub(crate) const ALL: [(Self, &'static str); 3] = [
+        (Self::Native, "native"),
+        (Self::Librdkafka, "librdkafka"),
+        (Self::Java, "java"),
+    ];
 
     /// The kind's name in plans and results.
     #[must_use]
     pub fn name(self) -> &'static str {
-        Self::ALL.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
+        Self::ALL
+            .iter()
+            .find(|(kind, _)| *kind == self)
+            .map_or("", |(_, name)| name)
     }
 
     /// Parses a name from a plan or result.
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().find(|(_, known)| *known == name).map(|(kind, _)| *kind)
+        Self::ALL
+            .iter()
+            .find(|(_, known)| *known == name)
+            .map(|(kind, _)| *kind)
     }
 }
 
@@ -34,7 +44,11 @@ mod tests {
 
     #[test]
     fn names_lead_back_to_their_kinds() {
-        assert!(EngineKind::ALL.iter().all(|(kind, name)| EngineKind::of_name(name) == Some(*kind) && kind.name() == *name));
+        assert!(
+            EngineKind::ALL.iter().all(
+                |(kind, name)| EngineKind::of_name(name) == Some(*kind) && kind.name() == *name
+            )
+        );
         assert_eq!(EngineKind::of_name("franz"), None);
     }
 }

@@ -24,21 +24,37 @@ pub struct Estimate {
 impl Estimate {
     /// An exactly known duration.
     pub(crate) fn exactly(length: Duration) -> Self {
-        Self { least: length, expected: length, most: length }
+        Self {
+            least: length,
+            expected: length,
+            most: length,
+        }
     }
 
     pub(crate) fn between(expected: Duration, most: Duration) -> Self {
-        Self { least: Duration::ZERO, expected: expected.min(most), most }
+        Self {
+            least: Duration::ZERO,
+            expected: expected.min(most),
+            most,
+        }
     }
 
     pub(crate) fn times(self, count: u32) -> Self {
         let times = |length: Duration| length.saturating_mul(count);
-        Self { least: times(self.least), expected: times(self.expected), most: times(self.most) }
+        Self {
+            least: times(self.least),
+            expected: times(self.expected),
+            most: times(self.most),
+        }
     }
 
     /// The field-wise maximum of two estimates.
     pub(crate) fn max(self, other: Self) -> Self {
-        Self { least: self.least.max(other.least), expected: self.expected.max(other.expected), most: self.most.max(other.most) }
+        Self {
+            least: self.least.max(other.least),
+            expected: self.expected.max(other.expected),
+            most: self.most.max(other.most),
+        }
     }
 }
 
@@ -53,7 +69,8 @@ impl Add for Estimate {
     }
 }
 
-/// How long an action takes until it is acknowledged, when the next step may fire, and until its effect is observed.
+/// How long an action takes until it is acknowledged, when the next step may fire, and until its
+/// effect is observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StepDuration {
     pub(crate) acknowledged: Estimate,
@@ -63,7 +80,10 @@ pub(crate) struct StepDuration {
 impl StepDuration {
     /// Acknowledged at once, and confirmed later.
     pub(crate) fn background(expected: Duration, most: Duration) -> Self {
-        Self { acknowledged: Estimate::default(), observed: Estimate::between(expected, most) }
+        Self {
+            acknowledged: Estimate::default(),
+            observed: Estimate::between(expected, most),
+        }
     }
 
     pub(crate) fn start() -> Self {
@@ -75,6 +95,9 @@ impl StepDuration {
     }
 
     pub(crate) fn both(length: Estimate) -> Self {
-        Self { acknowledged: length, observed: length }
+        Self {
+            acknowledged: length,
+            observed: length,
+        }
     }
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::BrokerId;
 
-/// `[existing]`: the cluster as it described itself. Chaos adds the table to a plan that runs with `--bootstrap`.
+/// `[existing]`: the cluster as it described itself. Chaos adds the table to a plan that runs with
+/// `--bootstrap`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ExistingSpec {
     pub(crate) cluster_id: String,
@@ -40,8 +41,12 @@ pub(crate) struct PodSelector {
 /// A namespace becomes part of the path of a request.
 pub(crate) fn check_kubernetes_name(name: &str) -> Result<(), &'static str> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    let is_valid = (1..=63).contains(&name.len()) && name.bytes().all(is_allowed) && name.trim_matches('-') == name;
-    is_valid.then_some(()).ok_or("use up to 63 lower-case letters, digits and inner hyphens")
+    let is_valid = (1..=63).contains(&name.len())
+        && name.bytes().all(is_allowed)
+        && name.trim_matches('-') == name;
+    is_valid
+        .then_some(())
+        .ok_or("use up to 63 lower-case letters, digits and inner hyphens")
 }
 
 impl NodeMap {
@@ -77,7 +82,13 @@ pub enum NodeAction {
 }
 
 impl NodeAction {
-    pub(crate) const ALL: [Self; 5] = [Self::Kill, Self::Stop, Self::Start, Self::Pause, Self::Unpause];
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Kill,
+        Self::Stop,
+        Self::Start,
+        Self::Pause,
+        Self::Unpause,
+    ];
 
     /// The name of its step, and of its key in `[[node]]`.
     pub(crate) fn name(self) -> &'static str {

@@ -19,10 +19,11 @@ pub struct Expectation {
     pub(crate) line: usize,
 }
 
-/// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
+/// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline
+/// except the plan's step 1`.
 ///
-/// A run numbers steps and their parts in one sequence, while the plan numbers only its own steps. The text says "the plan's" to avoid
-/// confusion.
+/// A run numbers steps and their parts in one sequence, while the plan numbers only its own steps.
+/// The text says "the plan's" to avoid confusion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExpectationText<'a> {
     /// The metric's name, even if this build does not know the metric.
@@ -40,7 +41,13 @@ pub(crate) struct ExpectationText<'a> {
 impl fmt::Display for ExpectationText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
-        write!(f, "{} {} {}{unit}", self.name, self.comparison, plain(self.value))?;
+        write!(
+            f,
+            "{} {} {}{unit}",
+            self.name,
+            self.comparison,
+            plain(self.value)
+        )?;
         if let Some(group) = &self.group {
             write!(f, " ({group})")?;
         }
@@ -49,7 +56,11 @@ impl fmt::Display for ExpectationText<'_> {
             write!(f, " in {}", of_plan(window))?;
         }
         let except: Vec<String> = self.except.iter().map(of_plan).collect();
-        if except.is_empty() { Ok(()) } else { write!(f, " except {}", except.join(", ")) }
+        if except.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " except {}", except.join(", "))
+        }
     }
 }
 
@@ -69,11 +80,16 @@ impl fmt::Display for Expectation {
 }
 
 fn of_plan(window: &Window) -> String {
-    let prefix = if matches!(window, Window::Step(_)) { "the plan's " } else { "" };
+    let prefix = if matches!(window, Window::Step(_)) {
+        "the plan's "
+    } else {
+        ""
+    };
     format!("{prefix}{window}")
 }
 
-/// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to zero is shown in full.
+/// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to
+/// zero is shown in full.
 pub(crate) fn plain(value: f64) -> String {
     let text = format!("{value:.3}");
     match text.trim_end_matches('0').trim_end_matches('.') {
@@ -100,7 +116,8 @@ pub(crate) enum Comparison {
 }
 
 impl Comparison {
-    /// All comparisons with their signs in plans, longest first, so that a prefix search finds `<=` before `<`.
+    /// All comparisons with their signs in plans, longest first, so that a prefix search finds `<=`
+    /// before `<`.
     pub(crate) const ALL: [(Self, &'static str); 6] = [
         (Self::Equal, "=="),
         (Self::NotEqual, "!="),
@@ -112,7 +129,10 @@ impl Comparison {
 
     /// The comparison's sign.
     pub(crate) fn sign(self) -> &'static str {
-        Self::ALL.iter().find(|(comparison, _)| *comparison == self).map_or("", |(_, sign)| sign)
+        Self::ALL
+            .iter()
+            .find(|(comparison, _)| *comparison == self)
+            .map_or("", |(_, sign)| sign)
     }
 
     /// Evaluates the comparison of `left` with `right`.

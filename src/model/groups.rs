@@ -34,17 +34,24 @@ pub(crate) struct GroupSpec {
 impl GroupSpec {
     /// A property that the plan sets to a value other than the empty string.
     pub(crate) fn property(&self, name: &str) -> Option<&str> {
-        self.config.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+        self.config
+            .get(name)
+            .map(|value| value.trim())
+            .filter(|value| !value.is_empty())
     }
 
     pub(crate) fn uses_consumer_protocol(&self) -> bool {
-        self.property("group.protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
+        self.property("group.protocol")
+            .is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
     }
 
-    /// The two clients have opposite defaults, and exactly-once processing needs committed input on both.
+    /// The two clients have opposite defaults, and exactly-once processing needs committed input on
+    /// both.
     pub(crate) fn reads_committed(&self) -> bool {
         let default = self.engine == EngineKind::Librdkafka || self.commit == Commit::Transaction;
-        self.property("isolation.level").map_or(default, |level| level.eq_ignore_ascii_case("read_committed"))
+        self.property("isolation.level").map_or(default, |level| {
+            level.eq_ignore_ascii_case("read_committed")
+        })
     }
 }
 
@@ -59,14 +66,23 @@ pub(crate) enum Commit {
 }
 
 impl Commit {
-    pub(crate) const NAMES: [&str; 5] = ["auto", "sync", "async", "before-processing", "transaction"];
+    pub(crate) const NAMES: [&str; 5] =
+        ["auto", "sync", "async", "before-processing", "transaction"];
 
     pub(crate) fn name(self) -> &'static str {
         Self::NAMES[self as usize]
     }
 
     pub(crate) fn named(name: &str) -> Option<Self> {
-        [Self::Auto, Self::Sync, Self::Async, Self::BeforeProcessing, Self::Transaction].into_iter().find(|mode| mode.name() == name)
+        [
+            Self::Auto,
+            Self::Sync,
+            Self::Async,
+            Self::BeforeProcessing,
+            Self::Transaction,
+        ]
+        .into_iter()
+        .find(|mode| mode.name() == name)
     }
 }
 
@@ -78,10 +94,12 @@ pub(crate) struct TransactionSpec {
 }
 
 impl TransactionSpec {
-    /// Whether a client aborts the transaction with this number, from 0. Aborts are evenly spaced, so short runs have the ratio too.
+    /// Whether a client aborts the transaction with this number, from 0. Aborts are evenly spaced,
+    /// so short runs have the ratio too.
     #[cfg(any(feature = "librdkafka", test))]
     pub(crate) fn aborts(&self, number: u64) -> bool {
-        ((number + 1) as f64 * self.abort_ratio).floor() > (number as f64 * self.abort_ratio).floor()
+        ((number + 1) as f64 * self.abort_ratio).floor()
+            > (number as f64 * self.abort_ratio).floor()
     }
 }
 
@@ -92,9 +110,18 @@ mod tests {
     #[test]
     fn aborts_are_evenly_spaced() {
         let aborted = |abort_ratio| {
-            let spec = TransactionSpec { duration: Duration::ZERO, abort_ratio, timeout: Duration::ZERO };
-            (0..8).filter(|number| spec.aborts(*number)).collect::<Vec<_>>()
+            let spec = TransactionSpec {
+                duration: Duration::ZERO,
+                abort_ratio,
+                timeout: Duration::ZERO,
+            };
+            (0..8)
+                .filter(|number| spec.aborts(*number))
+                .collect::<Vec<_>>()
         };
-        assert_eq!((aborted(0.0), aborted(0.25), aborted(1.0).len()), (vec![], vec![3, 7], 8));
+        assert_eq!(
+            (aborted(0.0), aborted(0.25), aborted(1.0).len()),
+            (vec![], vec![3, 7], 8)
+        );
     }
 }

@@ -33,17 +33,25 @@ fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
 }
 
 impl InputCondition {
-    pub(crate) const HINT: &str = "write one comparison, such as `/amount > 100` or `header:type == \"order\"`; it begins with key, value, header:NAME or a JSON pointer";
+    pub(crate) const HINT: &str = "write one comparison, such as `/amount > 100` or `header:type \
+                                   == \"order\"`; it begins with key, value, header:NAME or a \
+                                   JSON pointer";
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (place, rest) = text.split_at(text.find(['=', '!', '<', '>'])?);
-        let place = IdSource::parse(place.trim()).filter(|place| ![IdSource::Generated, IdSource::Offset].contains(place))?;
-        let (operator, constant) =
-            Comparison::ALL.into_iter().find_map(|(operator, sign)| Some((operator, rest.strip_prefix(sign)?.trim())))?;
-        let quoted = ['"', '\'']
+        let place = IdSource::parse(place.trim())
+            .filter(|place| ![IdSource::Generated, IdSource::Offset].contains(place))?;
+        let (operator, constant) = Comparison::ALL
             .into_iter()
-            .find_map(|quote| constant.strip_prefix(quote)?.strip_suffix(quote).filter(|inner| !inner.contains(quote)));
-        let is_word = !constant.is_empty() && !constant.contains(|one: char| one.is_whitespace() || "=!<>&|\"'".contains(one));
+            .find_map(|(operator, sign)| Some((operator, rest.strip_prefix(sign)?.trim())))?;
+        let quoted = ['"', '\''].into_iter().find_map(|quote| {
+            constant
+                .strip_prefix(quote)?
+                .strip_suffix(quote)
+                .filter(|inner| !inner.contains(quote))
+        });
+        let is_word = !constant.is_empty()
+            && !constant.contains(|one: char| one.is_whitespace() || "=!<>&|\"'".contains(one));
         let constant = match quoted {
             Some(inner) => Constant::Text(inner.to_owned()),
             None if !is_word => return None,
@@ -51,7 +59,12 @@ impl InputCondition {
             None if number(constant).is_some() => Constant::Number(constant.to_owned()),
             None => Constant::Text(constant.to_owned()),
         };
-        Some(Self { text: text.trim().to_owned(), place, operator, constant })
+        Some(Self {
+            text: text.trim().to_owned(),
+            place,
+            operator,
+            constant,
+        })
     }
 
     /// Whether it is meaningful if no input has a value at its place.
@@ -59,12 +72,15 @@ impl InputCondition {
         self.constant == Constant::Null
     }
 
-    /// `None` is a value that is absent or null. What cannot be compared with the constant meets only `!=`.
+    /// `None` is a value that is absent or null. What cannot be compared with the constant meets
+    /// only `!=`.
     pub(crate) fn holds(&self, value: Option<&[u8]>) -> bool {
         let ordering = match (&self.constant, value) {
             (Constant::Null, None) => Some(Ordering::Equal),
             (Constant::Null, _) | (_, None) => None,
-            (Constant::Number(constant), Some(value)) => compare_numbers(String::from_utf8_lossy(value).trim(), constant),
+            (Constant::Number(constant), Some(value)) => {
+                compare_numbers(String::from_utf8_lossy(value).trim(), constant)
+            }
             (Constant::Text(constant), Some(value)) => Some(value.cmp(constant.as_bytes())),
         };
         self.operator.accepts(ordering)
@@ -96,13 +112,29 @@ mod tests {
             ("/a < 1", None, false),
         ];
         for (text, value, expected) in rows {
-            assert_eq!(InputCondition::parse(text).unwrap().holds(value.map(str::as_bytes)), expected, "{text} with {value:?}");
+            assert_eq!(
+                InputCondition::parse(text)
+                    .unwrap()
+                    .holds(value.map(str::as_bytes)),
+                expected,
+                "{text} with {value:?}"
+            );
         }
     }
 
     #[test]
     fn anything_but_one_comparison_is_rejected() {
-        for text in ["", "/a", "/a = 1", "/a >", "amount > 1", "offset > 1", "/a > 1 and /b > 1", "/a == 'x' || /a == 'y'", "/a === 1"] {
+        for text in [
+            "",
+            "/a",
+            "/a = 1",
+            "/a >",
+            "amount > 1",
+            "offset > 1",
+            "/a > 1 and /b > 1",
+            "/a == 'x' || /a == 'y'",
+            "/a === 1",
+        ] {
             assert_eq!(InputCondition::parse(text), None, "{text}");
         }
     }

@@ -60,6 +60,10 @@ pub struct Pace {
 
 impl ClientFault {
     /// The faults that plans select by name.
-    pub(crate) const NAMED: [(Self, &'static str); 4] =
-        [(Self::BlackHole, "black-hole"), (Self::Reset, "reset"), (Self::HalfOpen, "half-open"), (Self::None, "none")];
+    pub(crate) const NAMED: [(Self, &'static str); 4] = [
+        (Self::BlackHole, "black-hole"),
+        (Self::Reset, "reset"),
+        (Self::HalfOpen, "half-open"),
+        (Self::None, "none"),
+    ];
 }

@@ -32,7 +32,9 @@ impl LoadProfile {
     /// The number of records that one of the group's `count` producers sends at most.
     pub(crate) fn records_of(&self, producer: u32, count: u32) -> u64 {
         let count = u64::from(count.max(1));
-        self.records.map_or(u64::MAX, |all| all / count + u64::from(u64::from(producer) < all % count))
+        self.records.map_or(u64::MAX, |all| {
+            all / count + u64::from(u64::from(producer) < all % count)
+        })
     }
 
     /// The index of the only topic of a producer. `None` if it writes to all topics in turn.
@@ -53,7 +55,8 @@ impl LoadProfile {
 impl RatePeriod {
     /// The integral of the rate over the first `seconds` of the period.
     pub(crate) fn integral(self, seconds: f64) -> f64 {
-        (2.0 * self.from + (self.to - self.from) * (seconds / self.duration.as_secs_f64())) / 2.0 * seconds
+        (2.0 * self.from + (self.to - self.from) * (seconds / self.duration.as_secs_f64())) / 2.0
+            * seconds
     }
 }
 
@@ -62,7 +65,10 @@ pub(crate) fn seconds_at_full_rate(schedule: &[RatePeriod], seconds: f64) -> f64
     if schedule.is_empty() {
         return seconds;
     }
-    let cycle: f64 = schedule.iter().map(|period| period.duration.as_secs_f64()).sum();
+    let cycle: f64 = schedule
+        .iter()
+        .map(|period| period.duration.as_secs_f64())
+        .sum();
     let cycles = (seconds / cycle).floor();
     let mut rest = seconds - cycles * cycle;
     let mut sum = 0.0;
@@ -76,6 +82,12 @@ pub(crate) fn seconds_at_full_rate(schedule: &[RatePeriod], seconds: f64) -> f64
 
 #[test]
 fn a_record_count_is_divided_without_a_remainder() {
-    let profile = LoadProfile { records: Some(10), ..LoadProfile::default() };
-    assert_eq!([0, 1, 2, 3].map(|producer| profile.records_of(producer, 4)), [3, 3, 2, 2]);
+    let profile = LoadProfile {
+        records: Some(10),
+        ..LoadProfile::default()
+    };
+    assert_eq!(
+        [0, 1, 2, 3].map(|producer| profile.records_of(producer, 4)),
+        [3, 3, 2, 2]
+    );
 }

@@ -1,4 +1,5 @@
-//! Defines the metrics that expectations and comparisons can name. `analyze::metrics` computes them.
+//! Defines the metrics that expectations and comparisons can name. `analyze::metrics` computes
+//! them.
 //!
 //! The names are a stable interface: they appear in plans, events and result files.
 
@@ -240,7 +241,8 @@ pub(crate) enum Groups {
 pub(crate) enum Direction {
     Lower,
     Higher,
-    /// An amount that the plan decides. Less is a regression, but a variant that has more is not better.
+    /// An amount that the plan decides. Less is a regression, but a variant that has more is not
+    /// better.
     AsPlanned,
 }
 
@@ -270,17 +272,24 @@ pub(crate) struct MetricRow {
 impl MetricId {
     /// In the order of the documentation.
     pub(crate) fn all() -> &'static [MetricRow] {
-        static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::metrics().as_slice(), groups::METRICS].concat());
+        static ALL: LazyLock<Vec<MetricRow>> =
+            LazyLock::new(|| [table::metrics().as_slice(), groups::METRICS].concat());
         &ALL
     }
 
     pub(crate) fn find(name: &str) -> Option<Self> {
-        Self::all().iter().find(|info| info.name == name).map(|info| info.metric)
+        Self::all()
+            .iter()
+            .find(|info| info.name == name)
+            .map(|info| info.metric)
     }
 
     #[allow(clippy::expect_used, reason = "metrics are made from the table")]
     pub(crate) fn info(self) -> &'static MetricRow {
-        Self::all().iter().find(|info| info.metric == self).expect("every metric is in the table")
+        Self::all()
+            .iter()
+            .find(|info| info.metric == self)
+            .expect("every metric is in the table")
     }
 
     pub(crate) fn name(self) -> &'static str {

@@ -1,4 +1,5 @@
-//! The parts of a validated plan, with defaults applied and names resolved. `plan::Scenario` combines them.
+//! The parts of a validated plan, with defaults applied and names resolved. `plan::Scenario`
+//! combines them.
 
 mod apps;
 mod bootstrap;
@@ -30,7 +31,9 @@ mod topic_change;
 pub mod units;
 mod window;
 
-pub(crate) use apps::{AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage};
+pub(crate) use apps::{
+    AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage,
+};
 pub(crate) use bootstrap::BootstrapServer;
 pub(crate) use client_links::ClientLinks;
 pub use cluster::ClusterConfig;
@@ -39,12 +42,19 @@ pub(crate) use cluster::{NODES_MAX, SmallDisk};
 pub(crate) use cluster::{Release, supports_zookeeper};
 pub(crate) use consumers::ConsumerEngine;
 pub use consumers::ConsumerSpec;
-pub(crate) use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
-pub(crate) use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
+pub(crate) use content::{
+    ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec,
+};
+pub(crate) use effects::{
+    CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource,
+    Readiness,
+};
 pub use engine::EngineKind;
 pub(crate) use estimate::Estimate;
 pub(crate) use estimate::StepDuration;
-pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
+pub(crate) use existing::{
+    ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name,
+};
 pub(crate) use expectation::Comparison;
 pub(crate) use expectation::{Expectation, ExpectationText, plain};
 pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
@@ -52,7 +62,10 @@ pub(crate) use input_condition::InputCondition;
 pub(crate) use link::LinkAct;
 pub use link::{ClientFault, LinkNeeds, Pace};
 pub(crate) use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
-pub(crate) use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
+pub(crate) use metric::{
+    Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit,
+    Windows,
+};
 pub(crate) use metric::{BacklogMetric, Direction, FlowMetric, GroupMetric, MetricId};
 pub use requesters::{RequesterGroup, TopicList};
 pub(crate) use reserved::RESERVED_PROPERTIES;
@@ -148,25 +161,36 @@ pub struct ProducerSpec {
 }
 
 impl ProducerSpec {
-    /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only on request.
+    /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only
+    /// on request.
     pub(crate) fn is_idempotent(&self) -> bool {
-        self.is_set_to("enable.idempotence", "true") || (self.engine != EngineKind::Librdkafka && !self.rules_out_idempotence())
+        self.is_set_to("enable.idempotence", "true")
+            || (self.engine != EngineKind::Librdkafka && !self.rules_out_idempotence())
     }
 
     pub(crate) fn rules_out_idempotence(&self) -> bool {
-        self.is_set_to("enable.idempotence", "false") || !self.waits_for_followers() || self.is_set_to("retries", "0")
+        self.is_set_to("enable.idempotence", "false")
+            || !self.waits_for_followers()
+            || self.is_set_to("retries", "0")
     }
 
     fn is_set_to(&self, name: &str, value: &str) -> bool {
-        self.config.get(name).is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
+        self.config
+            .get(name)
+            .is_some_and(|set| set.trim().eq_ignore_ascii_case(value))
     }
 
     pub(crate) fn waits_for_followers(&self) -> bool {
-        !matches!(self.config.get("acks").map(|acks| acks.trim()), Some("0" | "1"))
+        !matches!(
+            self.config.get("acks").map(|acks| acks.trim()),
+            Some("0" | "1")
+        )
     }
 
     pub(crate) fn compresses(&self) -> bool {
-        ["compression.type", "compression.codec"].iter().any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
+        ["compression.type", "compression.codec"]
+            .iter()
+            .any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
     }
 }
 
@@ -205,7 +229,8 @@ pub enum Arrivals {
 pub struct RecordSpec {
     /// Bytes of the value.
     pub size_bytes: usize,
-    /// The number of distinct keys. With `None`, records have no key and use the sticky partitioner.
+    /// The number of distinct keys. With `None`, records have no key and use the sticky
+    /// partitioner.
     pub(crate) keys: Option<NonZeroU32>,
 }
 

@@ -1,4 +1,5 @@
-//! Node properties that `chaos` sets itself. Plan validation drops them with a note, and the cluster rejects them.
+//! Node properties that `chaos` sets itself. Plan validation drops them with a note, and the
+//! cluster rejects them.
 
 /// Properties derived from the run's layout and ports. Overriding one would break the cluster.
 pub(crate) const RESERVED_PROPERTIES: [&str; 15] = [
@@ -19,8 +20,13 @@ pub(crate) const RESERVED_PROPERTIES: [&str; 15] = [
     "metadata.log.dir",
 ];
 
-/// Whether the image's start scripts read this setting from the environment, as `opts` from `KAFKA_OPTS`.
+/// Whether the image's start scripts read this setting from the environment, as `opts` from
+/// `KAFKA_OPTS`.
 pub(crate) fn is_script_setting(name: &str) -> bool {
     let name = name.to_lowercase();
-    name == "opts" || name.ends_with(".opts") || ["log4j.", "tools.log4j.", "jmx."].iter().any(|prefix| name.starts_with(prefix))
+    name == "opts"
+        || name.ends_with(".opts")
+        || ["log4j.", "tools.log4j.", "jmx."]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
 }

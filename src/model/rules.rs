@@ -55,7 +55,8 @@ impl RuleAction {
     }
 
     pub(crate) fn named(name: &str) -> Option<Self> {
-        Self::deserialize(serde::de::value::StrDeserializer::<serde::de::value::Error>::new(name)).ok()
+        Self::deserialize(serde::de::value::StrDeserializer::<serde::de::value::Error>::new(name))
+            .ok()
     }
 
     /// It acts on a process or on the cluster, and not on the connection.
@@ -109,7 +110,9 @@ impl RequestFault {
 
     /// The time before an injected error.
     pub(crate) fn error_delay(&self) -> Duration {
-        self.delay().filter(|_| self.error.is_some()).unwrap_or_default()
+        self.delay()
+            .filter(|_| self.error.is_some())
+            .unwrap_or_default()
     }
 
     /// The fault without its request: `ILLEGAL_GENERATION`, `delay 2s`.
@@ -117,9 +120,15 @@ impl RequestFault {
         match (&self.error, self.action, self.delay_ms) {
             (Some(error), RuleAction::ErrorAfter, _) => format!("{error} after forwarding"),
             (Some(error), ..) => error.clone(),
-            (None, action, _) if self.wait_ms.is_some() => format!("{} in an outage", action.name()),
+            (None, action, _) if self.wait_ms.is_some() => {
+                format!("{} in an outage", action.name())
+            }
             (None, action, None | Some(0)) => action.name().to_owned(),
-            (None, action, Some(ms)) => format!("{} {}", action.name(), show_duration(Duration::from_millis(ms))),
+            (None, action, Some(ms)) => format!(
+                "{} {}",
+                action.name(),
+                show_duration(Duration::from_millis(ms))
+            ),
         }
     }
 }
@@ -127,9 +136,21 @@ impl RequestFault {
 /// `one OffsetCommit gets ILLEGAL_GENERATION`.
 impl fmt::Display for RequestFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { api, phase, nth, times, action, error, .. } = self;
+        let Self {
+            api,
+            phase,
+            nth,
+            times,
+            action,
+            error,
+            ..
+        } = self;
         let api = if api == ANY_API { "request" } else { api };
-        let mut request = if *nth == 1 { format!("one {api}") } else { format!("{api} number {nth}") };
+        let mut request = if *nth == 1 {
+            format!("one {api}")
+        } else {
+            format!("{api} number {nth}")
+        };
         request += match phase {
             Some(ClientPhase::StartUp) => " at start-up",
             Some(ClientPhase::Shutdown) => " at shutdown",
@@ -144,13 +165,21 @@ impl fmt::Display for RequestFault {
         match action {
             RuleAction::Error => write!(f, "{request} gets {error}"),
             RuleAction::ErrorAfter => write!(f, "{request} takes effect and gets {error}"),
-            RuleAction::Reset if self.for_ms.is_some() => write!(f, "the broker that gets {request} resets its connections"),
+            RuleAction::Reset if self.for_ms.is_some() => {
+                write!(f, "the broker that gets {request} resets its connections")
+            }
             RuleAction::Reset => write!(f, "the connection is reset at {request}"),
-            RuleAction::LoseRequest if self.delay_ms > Some(0) => write!(f, "{request} is lost, and its connection is reset {delay} later"),
+            RuleAction::LoseRequest if self.delay_ms > Some(0) => write!(
+                f,
+                "{request} is lost, and its connection is reset {delay} later"
+            ),
             RuleAction::LoseRequest => write!(f, "{request} is lost"),
             RuleAction::LoseResponse => write!(f, "the response to {request} is lost"),
             RuleAction::Delay => write!(f, "the response to {request} is {delay} late"),
-            RuleAction::Hold => write!(f, "{request} reaches the broker {delay} after its connection is reset"),
+            RuleAction::Hold => write!(
+                f,
+                "{request} reaches the broker {delay} after its connection is reset"
+            ),
             RuleAction::Kill => write!(f, "the process is killed at {request}"),
             RuleAction::Restart => write!(f, "the process is restarted at {request}"),
             RuleAction::Pause => write!(f, "the process is paused for {delay} at {request}"),
@@ -167,6 +196,10 @@ impl fmt::Display for RequestFault {
         if self.wait_ms.is_some() {
             write!(f, ", {} later", show_duration(self.wait()))?;
         }
-        if *times > 1 { write!(f, ", up to {times} times") } else { Ok(()) }
+        if *times > 1 {
+            write!(f, ", up to {times} times")
+        } else {
+            Ok(())
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Masks secrets in plan text and property values. Pure.
 //!
-//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. A node command can hold one in any form, so all
-//! its words count. Called wherever a plan is printed or stored.
+//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. A
+//! node command can hold one in any form, so all its words count. Called wherever a plan is printed
+//! or stored.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,9 +16,17 @@ use crate::masking::names::has_secret_ending;
 use crate::masking::{self, Arguments, MASK, Masked, Masker};
 use crate::ordering::{CollectTree, Order};
 
-const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
+const SECRETS: [&str; 6] = [
+    "jaas.config",
+    "password",
+    "passphrase",
+    "keystore.key",
+    "client.secret",
+    ".key.pem",
+];
 
-/// The values under a longer key count as secrets, because examining it for each of them would take quadratic time.
+/// The values under a longer key count as secrets, because examining it for each of them would take
+/// quadratic time.
 const PATH_BYTES_MAX: usize = 1_000;
 
 /// Whether a property of this name holds a secret, which must never appear in a plan.
@@ -26,12 +35,24 @@ pub(crate) fn holds_secret(property: &str) -> bool {
     SECRETS.iter().any(|part| name.contains(part))
 }
 
-/// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
+/// Whether the value of this property or dotted key is a secret. `password.env` and `password.file`
+/// only locate one.
 pub(crate) fn is_secret(name: &str) -> bool {
-    let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
-    let is_pass =
-        name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| ["pass", "pwd"].iter().any(|word| last.eq_ignore_ascii_case(word)));
-    is_pass || has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
+    let dotted = if name.contains("KAFKA_") {
+        &name.replace('_', ".")
+    } else {
+        name
+    };
+    let is_pass = name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| {
+        ["pass", "pwd"]
+            .iter()
+            .any(|word| last.eq_ignore_ascii_case(word))
+    });
+    is_pass
+        || has_secret_ending(name)
+        || holds_secret(dotted)
+            && !name.ends_with("password.env")
+            && !name.ends_with("password.file")
 }
 
 fn is_command_key(key: &str) -> bool {
@@ -45,24 +66,46 @@ fn is_node_command(path: &str) -> bool {
 /// A node command as it may be printed: its program, and the number of its arguments.
 pub(crate) fn describe_node_command(words: &[String]) -> String {
     let is_program = |word: &&String| !word.contains(['=', ':', ' ']);
-    format!("{} with {}", words.first().filter(is_program).map_or(MASK, String::as_str), counted(words.len().saturating_sub(1), "argument"))
+    format!(
+        "{} with {}",
+        words
+            .first()
+            .filter(is_program)
+            .map_or(MASK, String::as_str),
+        counted(words.len().saturating_sub(1), "argument")
+    )
 }
 
-/// The output of a node command without the `secrets`, and without any part of an argument that is not a plain word.
+/// The output of a node command without the `secrets`, and without any part of an argument that is
+/// not a plain word.
 pub(crate) fn mask_node_output(output: &str, words: &[String], secrets: &[String]) -> Masked {
     const SHORTEST: usize = 4;
-    let parts = words.iter().skip(1).flat_map(|word| word.split(|c: char| c.is_whitespace() || "=:@;'\"".contains(c)));
-    let parts = parts.filter(|part| part.len() >= SHORTEST && !part.bytes().all(|byte| byte.is_ascii_lowercase()));
+    let parts = words
+        .iter()
+        .skip(1)
+        .flat_map(|word| word.split(|c: char| c.is_whitespace() || "=:@;'\"".contains(c)));
+    let parts = parts.filter(|part| {
+        part.len() >= SHORTEST && !part.bytes().all(|byte| byte.is_ascii_lowercase())
+    });
     Masker::new(secrets.iter().map(String::as_str).chain(parts)).mask(output)
 }
 
 /// Puts the node commands of `source` back into a masked plan. `None`: `source` has other commands.
 pub(crate) fn restore_node_commands(masked: &str, source: &str) -> Option<String> {
-    let spans =
-        |text| Some(Vec::from_iter(scalars(text, is_node_command)?.into_iter().filter_map(|word| word.is_selected.then_some(word.span))));
+    let spans = |text| {
+        Some(Vec::from_iter(
+            scalars(text, is_node_command)?
+                .into_iter()
+                .filter_map(|word| word.is_selected.then_some(word.span)),
+        ))
+    };
     let targets = spans(masked)?;
     let words = spans(source)?;
-    if !targets.iter().map(Range::len).eq(words.iter().map(Range::len)) {
+    if !targets
+        .iter()
+        .map(Range::len)
+        .eq(words.iter().map(Range::len))
+    {
         return None;
     }
     let mut restored = masked.to_owned();
@@ -81,7 +124,11 @@ fn is_secret_option(word: &str) -> bool {
 fn mask_argument(arguments: &mut Arguments, word: &str) -> String {
     let masked = mask_text(word);
     // A literal in a plan must not end with half an escape.
-    let Some(start) = arguments.secrets_in(word).first().map(|first| word[..first.start].trim_end_matches('\\').len()) else {
+    let Some(start) = arguments
+        .secrets_in(word)
+        .first()
+        .map(|first| word[..first.start].trim_end_matches('\\').len())
+    else {
         return masked;
     };
     [&masked[..start], &stars(&masked[start..])].concat()
@@ -99,7 +146,11 @@ pub(crate) fn mask_command(command: &[String]) -> Vec<String> {
     let mut words = Vec::new();
     for (previous, word) in with_previous(command) {
         let masked = mask_argument(&mut arguments, word);
-        words.push(if is_secret_option(previous) { MASK.to_owned() } else { masked });
+        words.push(if is_secret_option(previous) {
+            MASK.to_owned()
+        } else {
+            masked
+        });
     }
     words
 }
@@ -113,12 +164,34 @@ pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) 
             all.push(word);
         }
         // In a shell script, the value ends with its first word.
-        let values = arguments.secrets_in(word).into_iter().map(|range| &word[range]);
-        all.extend(values.flat_map(|value| [Some(value), value.split_whitespace().next().filter(|first| *first != "Bearer")]).flatten());
+        let values = arguments
+            .secrets_in(word)
+            .into_iter()
+            .map(|range| &word[range]);
+        all.extend(
+            values
+                .flat_map(|value| {
+                    [
+                        Some(value),
+                        value
+                            .split_whitespace()
+                            .next()
+                            .filter(|first| *first != "Bearer"),
+                    ]
+                })
+                .flatten(),
+        );
     }
-    all.extend(env.iter().filter(|(name, _)| is_secret(name)).map(|(_, value)| value.as_str()));
+    all.extend(
+        env.iter()
+            .filter(|(name, _)| is_secret(name))
+            .map(|(_, value)| value.as_str()),
+    );
     let mut all = Vec::from_iter(all.into_iter().map(str::to_owned));
-    all.extend(masking::secrets_of(env.iter().map(|(name, value)| (name.as_str(), value.as_str()))));
+    all.extend(masking::secrets_of(
+        env.iter()
+            .map(|(name, value)| (name.as_str(), value.as_str())),
+    ));
     all.dedup();
     all
 }
@@ -128,12 +201,20 @@ pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&st
     config
         .iter()
         .map(|(name, value)| {
-            (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_argument(&mut Arguments::default(), value) })
+            (
+                name.as_str(),
+                if is_secret(name) {
+                    MASK.to_owned()
+                } else {
+                    mask_argument(&mut Arguments::default(), value)
+                },
+            )
         })
         .collect_tree()
 }
 
-/// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid TOML stays valid.
+/// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid
+/// TOML stays valid.
 pub(crate) fn mask_plan(text: &str) -> String {
     mask_toml(text, true).unwrap_or_else(|| mask_text(text))
 }
@@ -146,9 +227,18 @@ pub(crate) fn mask_comments(text: &str) -> String {
 /// `None` if the text is not valid TOML.
 fn mask_toml(text: &str, with_values: bool) -> Option<String> {
     let mut masked = String::new();
-    for Scalar { span, is_selected, arguments } in scalars(text, |path| is_secret(path) || is_node_command(path))? {
+    for Scalar {
+        span,
+        is_selected,
+        arguments,
+    } in scalars(text, |path| is_secret(path) || is_node_command(path))?
+    {
         masked += &mask_between_values(&text[masked.len()..span.start]);
-        masked += &if with_values { mask_scalar(&text[span], is_selected, arguments) } else { text[span].to_owned() };
+        masked += &if with_values {
+            mask_scalar(&text[span], is_selected, arguments)
+        } else {
+            text[span].to_owned()
+        };
     }
     masked += &mask_between_values(&text[masked.len()..]);
     Some(masked)
@@ -177,25 +267,42 @@ fn collect_scalars(
     is_selected: fn(&str) -> bool,
     scalars: &mut Vec<Scalar>,
 ) {
-    let path = if path.len() > PATH_BYTES_MAX { SECRETS[0] } else { path };
+    let path = if path.len() > PATH_BYTES_MAX {
+        SECRETS[0]
+    } else {
+        path
+    };
     match value.get_ref() {
         DeValue::Table(table) => {
             let arguments = path.ends_with(".env").then(Arguments::default);
             for (key, value) in table {
-                collect_scalars((&format!("{path}.{}", key.get_ref()), arguments.as_ref()), value, is_selected, scalars);
+                collect_scalars(
+                    (&format!("{path}.{}", key.get_ref()), arguments.as_ref()),
+                    value,
+                    is_selected,
+                    scalars,
+                );
             }
         }
         DeValue::Array(items) => {
             let mut arguments = Arguments::default();
             let mut previous = "";
             for item in items {
-                let path = if !is_selected(path) && is_secret_option(previous) { previous } else { path };
+                let path = if !is_selected(path) && is_secret_option(previous) {
+                    previous
+                } else {
+                    path
+                };
                 collect_scalars((path, Some(&arguments)), item, is_selected, scalars);
                 previous = item.get_ref().as_str().unwrap_or_default();
                 arguments.secrets_in(previous);
             }
         }
-        _ => scalars.push(Scalar { span: value.span(), is_selected: is_selected(path), arguments: arguments.cloned() }),
+        _ => scalars.push(Scalar {
+            span: value.span(),
+            is_selected: is_selected(path),
+            arguments: arguments.cloned(),
+        }),
     }
 }
 
@@ -212,18 +319,35 @@ fn mask_scalar(source: &str, is_secret: bool, arguments: Option<Arguments>) -> S
         }
         None if !is_secret => source.to_owned(),
         // A single digit leaves no room for quotes.
-        None => source.get(2..).map_or_else(|| "0".to_owned(), |content| format!("\"{}\"", stars(content))),
+        None => source.get(2..).map_or_else(
+            || "0".to_owned(),
+            |content| format!("\"{}\"", stars(content)),
+        ),
     }
 }
 
-/// Keeps keys and punctuation. The comments are scanned together, because a commented-out value can span several of them.
+/// Keeps keys and punctuation. The comments are scanned together, because a commented-out value can
+/// span several of them.
 fn mask_between_values(text: &str) -> String {
-    let lines = || text.split('\n').map(|line| line.split_at(line.find('#').map_or(line.len(), |at| at + 1)));
-    let comments = mask_text(&lines().map(|(_, comment)| comment).collect::<Vec<_>>().join("\n"));
-    lines().zip(comments.split('\n')).map(|((code, _), comment)| [code, comment].concat()).collect::<Vec<_>>().join("\n")
+    let lines = || {
+        text.split('\n')
+            .map(|line| line.split_at(line.find('#').map_or(line.len(), |at| at + 1)))
+    };
+    let comments = mask_text(
+        &lines()
+            .map(|(_, comment)| comment)
+            .collect::<Vec<_>>()
+            .join("\n"),
+    );
+    lines()
+        .zip(comments.split('\n'))
+        .map(|((code, _), comment)| [code, comment].concat())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
-/// Masks text without reliable structure, such as invalid TOML. The end of a secret is uncertain there, so its whole last line is masked.
+/// Masks text without reliable structure, such as invalid TOML. The end of a secret is uncertain
+/// there, so its whole last line is masked.
 pub(crate) fn mask_text(text: &str) -> String {
     let is_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let mut masked = String::new();
@@ -242,14 +366,18 @@ pub(crate) fn mask_text(text: &str) -> String {
 /// The range of `after` that is secret, given the word before it.
 fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usize>> {
     if word == "PRIVATE" && after.starts_with(" KEY-----") {
-        let end = after.find("-----END").and_then(|at| Some(at + after[at..].find("KEY")?));
+        let end = after
+            .find("-----END")
+            .and_then(|at| Some(at + after[at..].find("KEY")?));
         return Some(" KEY-----".len()..end.unwrap_or(after.len()));
     }
     if let Some(url) = after.strip_prefix("://") {
         let (user_info, _) = url.split(['/', ' ', '\n']).next()?.rsplit_once('@')?;
         return Some("://".len() + user_info.find(':')? + 1.."://".len() + user_info.len());
     }
-    let separator = after.trim_start_matches(['\\', '"', '\'']).trim_start_matches([' ', '\t']);
+    let separator = after
+        .trim_start_matches(['\\', '"', '\''])
+        .trim_start_matches([' ', '\t']);
     // Prose also has colons and quotes, so they count only after something that looks like a key.
     let is_key = starts_line || word.contains('.') || after.starts_with('"');
     if !(separator.starts_with('=') || is_key && separator.starts_with([':', '"', '\''])) {
@@ -257,11 +385,16 @@ fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usiz
     }
     let value = separator.trim_start_matches(['=', ':']).trim_start();
     // The steps with these names take tables.
-    let is_command = word.rsplit('.').next().is_some_and(is_command_key) && value.starts_with(['[', '"', '\'']);
+    let is_command =
+        word.rsplit('.').next().is_some_and(is_command_key) && value.starts_with(['[', '"', '\'']);
     if !is_command && !is_secret(word) {
         return None;
     }
-    if value.strip_prefix('{').is_some_and(|table| ["env", "file"].iter().any(|key| table.trim_start().starts_with(key))) {
+    if value.strip_prefix('{').is_some_and(|table| {
+        ["env", "file"]
+            .iter()
+            .any(|key| table.trim_start().starts_with(key))
+    }) {
         return None;
     }
     let start = after.len() - value.len();
@@ -296,11 +429,21 @@ fn value_length(value: &str) -> usize {
 }
 
 fn opening_quote(text: &str) -> Option<&'static str> {
-    ["\"\"\"", "'''", "\"", "'"].into_iter().find(|quote| text.starts_with(quote))
+    ["\"\"\"", "'''", "\"", "'"]
+        .into_iter()
+        .find(|quote| text.starts_with(quote))
 }
 
 fn stars(text: &str) -> String {
-    text.bytes().map(|byte| if matches!(byte, b'\n' | b'\r') { char::from(byte) } else { '*' }).collect()
+    text.bytes()
+        .map(|byte| {
+            if matches!(byte, b'\n' | b'\r') {
+                char::from(byte)
+            } else {
+                '*'
+            }
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -312,41 +455,89 @@ mod tests {
     #[test]
     fn only_the_secret_is_masked() {
         for (text, expected) in [
-            (r#"c = { "ssl.key.password" = "a\"ü", acks = 1 }"#, r#"c = { "ssl.key.password" = "*****", acks = 1 }"#),
-            ("ssl.keystore.key = '''\nab\n'''\nx = 1", "ssl.keystore.key = '''\n**\n'''\nx = 1"),
+            (
+                r#"c = { "ssl.key.password" = "a\"ü", acks = 1 }"#,
+                r#"c = { "ssl.key.password" = "*****", acks = 1 }"#,
+            ),
+            (
+                "ssl.keystore.key = '''\nab\n'''\nx = 1",
+                "ssl.keystore.key = '''\n**\n'''\nx = 1",
+            ),
             ("api_token = 12345 # why", "api_token = \"***\" # why"),
-            ("# password = '''\n# ab'''\nx = 1", "# password = ***\n#******\nx = 1"),
-            ("url = 'https://me:ab@host/x'", "url = 'https://me:**@host/x'"),
+            (
+                "# password = '''\n# ab'''\nx = 1",
+                "# password = ***\n#******\nx = 1",
+            ),
+            (
+                "url = 'https://me:ab@host/x'",
+                "url = 'https://me:**@host/x'",
+            ),
             ("password = ab cd\nx = 1", "password = *****\nx = 1"),
         ] {
             assert_eq!(mask_plan(text), expected);
         }
-        for text in ["password = { env = 'A' }", "# password = { file = 'a' }", "name = 'password'", "# Set the password: see below"] {
+        for text in [
+            "password = { env = 'A' }",
+            "# password = { file = 'a' }",
+            "name = 'password'",
+            "# Set the password: see below",
+        ] {
             assert_eq!(mask_plan(text), text);
         }
     }
 
     #[test]
     fn the_secrets_of_a_command_are_found() {
-        let command = ["run", "--sasl-password", "one", "--token=two", "https://me:three@host/x", "--topic", "t"].map(str::to_owned);
-        let env = BTreeMap::from([("DB_PASSWORD".to_owned(), "four".to_owned()), ("MODE".to_owned(), "fast".to_owned())]);
-        assert_eq!(of_invocation(&command, &env), ["one", "two", "three", "four"]);
-        assert_eq!(mask_plan("command = ['--sasl-password', 'one', 'two']"), "command = ['--sasl-password', '***', 'two']");
+        let command = [
+            "run",
+            "--sasl-password",
+            "one",
+            "--token=two",
+            "https://me:three@host/x",
+            "--topic",
+            "t",
+        ]
+        .map(str::to_owned);
+        let env = BTreeMap::from([
+            ("DB_PASSWORD".to_owned(), "four".to_owned()),
+            ("MODE".to_owned(), "fast".to_owned()),
+        ]);
+        assert_eq!(
+            of_invocation(&command, &env),
+            ["one", "two", "three", "four"]
+        );
+        assert_eq!(
+            mask_plan("command = ['--sasl-password', 'one', 'two']"),
+            "command = ['--sasl-password', '***', 'two']"
+        );
     }
 
     #[test]
     fn no_word_of_a_node_command_is_stored_and_its_source_restores_them() {
-        let nodes =
-            "[[node]]\nid = 1\nstop = ['curl', '-u', 'me:ab', '--token', \"c\"]\nshell = ['sh']\n[[node]]\nid = 2\ncontainer = 'k'\n";
-        let masked =
-            "[[node]]\nid = 1\nstop = ['****', '**', '*****', '*******', \"*\"]\nshell = ['**']\n[[node]]\nid = 2\ncontainer = 'k'\n";
+        let nodes = "[[node]]\nid = 1\nstop = ['curl', '-u', 'me:ab', '--token', \"c\"]\nshell = \
+                     ['sh']\n[[node]]\nid = 2\ncontainer = 'k'\n";
+        let masked = "[[node]]\nid = 1\nstop = ['****', '**', '*****', '*******', \"*\"]\nshell = \
+                      ['**']\n[[node]]\nid = 2\ncontainer = 'k'\n";
         let steps = "[[step]]\nstop = { broker = 'all' }\n";
-        assert_eq!(mask_plan(&format!("{steps}{nodes}")), format!("{steps}{masked}"));
-        assert_eq!(restore_node_commands(&format!("{steps}{masked}"), nodes), Some(format!("{steps}{nodes}")));
-        assert_eq!(restore_node_commands(masked, &nodes.replace("curl", "ssh")), None);
-        for text in
-            ["node = [{ kill = ['ab'] }]", "# stop = ['x',\n# 'ab']", "stop = ['x' 'ab']", "stop = 'x ab", "# --set node.0.start=['ab']"]
-        {
+        assert_eq!(
+            mask_plan(&format!("{steps}{nodes}")),
+            format!("{steps}{masked}")
+        );
+        assert_eq!(
+            restore_node_commands(&format!("{steps}{masked}"), nodes),
+            Some(format!("{steps}{nodes}"))
+        );
+        assert_eq!(
+            restore_node_commands(masked, &nodes.replace("curl", "ssh")),
+            None
+        );
+        for text in [
+            "node = [{ kill = ['ab'] }]",
+            "# stop = ['x',\n# 'ab']",
+            "stop = ['x' 'ab']",
+            "stop = 'x ab",
+            "# --set node.0.start=['ab']",
+        ] {
             assert!(!mask_plan(text).contains("ab"), "{text}");
         }
     }
@@ -355,42 +546,110 @@ mod tests {
     fn a_node_command_is_shown_and_quoted_without_its_arguments() {
         let words = ["curl", "-u", "me:S3cret", "restart"].map(str::to_owned);
         assert_eq!(describe_node_command(&words), "curl with 3 arguments");
-        assert_eq!(describe_node_command(&["DB=S3cret".to_owned()]), "******** with 0 arguments");
-        assert_eq!(mask_node_output("curl: restart denied for me:S3cret", &words, &[]), "curl: restart denied for me:********");
+        assert_eq!(
+            describe_node_command(&["DB=S3cret".to_owned()]),
+            "******** with 0 arguments"
+        );
+        assert_eq!(
+            mask_node_output("curl: restart denied for me:S3cret", &words, &[]),
+            "curl: restart denied for me:********"
+        );
     }
 
     #[test]
     fn short_names_of_passwords_and_authorization_headers_are_secrets() {
-        let command = ["env", "DB_PASS=one", "SSHPASS=two", "BYPASS=1", "curl", "-H", "Authorization: Bearer three"].map(str::to_owned);
-        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "Bearer three"]);
+        let command = [
+            "env",
+            "DB_PASS=one",
+            "SSHPASS=two",
+            "BYPASS=1",
+            "curl",
+            "-H",
+            "Authorization: Bearer three",
+        ]
+        .map(str::to_owned);
+        assert_eq!(
+            of_invocation(&command, &BTreeMap::new()),
+            ["one", "two", "Bearer three"]
+        );
     }
 
     #[test]
     fn the_login_of_curl_and_the_password_of_mysql_are_secrets() {
-        let command = ["env", "MYSQL_PWD=one", "curl", "-u", "me:two", "sh", "-c", "curl -u me:three x"].map(str::to_owned);
-        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two", "three"]);
-        let masked = ["env", "MYSQL_PWD=***", "curl", "-u", "me:***", "sh", "-c", "curl -u me:*******"];
+        let command = [
+            "env",
+            "MYSQL_PWD=one",
+            "curl",
+            "-u",
+            "me:two",
+            "sh",
+            "-c",
+            "curl -u me:three x",
+        ]
+        .map(str::to_owned);
+        assert_eq!(
+            of_invocation(&command, &BTreeMap::new()),
+            ["one", "two", "three"]
+        );
+        let masked = [
+            "env",
+            "MYSQL_PWD=***",
+            "curl",
+            "-u",
+            "me:***",
+            "sh",
+            "-c",
+            "curl -u me:*******",
+        ];
         assert_eq!(mask_command(&command), masked);
-        assert_eq!(mask_plan(&format!("command = {command:?}")), format!("command = {masked:?}"));
+        assert_eq!(
+            mask_plan(&format!("command = {command:?}")),
+            format!("command = {masked:?}")
+        );
     }
 
     #[test]
     fn a_short_option_is_a_password_only_for_some_programs() {
-        let command = ["sshpass", "-p", "one", "ssh", "-p", "22", "db", "mysql", "-uapp", "-ptwo"].map(str::to_owned);
+        let command = [
+            "sshpass", "-p", "one", "ssh", "-p", "22", "db", "mysql", "-uapp", "-ptwo",
+        ]
+        .map(str::to_owned);
         assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two"]);
-        let masked = ["sshpass", "-p", "***", "ssh", "-p", "22", "db", "mysql", "-uapp", "-p***"];
+        let masked = [
+            "sshpass", "-p", "***", "ssh", "-p", "22", "db", "mysql", "-uapp", "-p***",
+        ];
         assert_eq!(mask_command(&command), masked);
-        assert_eq!(mask_plan(&format!("command = {command:?}")), format!("command = {masked:?}"));
+        assert_eq!(
+            mask_plan(&format!("command = {command:?}")),
+            format!("command = {masked:?}")
+        );
     }
 
     proptest! {
         #[test]
-        fn masking_preserves_offsets_and_validity(text in r#"(password|x|=| |"|'|'''|\\|\n|#|ü|1|\[|://a:|@|PRIVATE KEY-|----|-END){0,16}"#) {
+        fn masking_preserves_offsets_and_validity(
+            text in r#"(password|x|=| |"|'|'''|\\|\n|#|ü|1|\[|://a:|@|PRIVATE KEY-|----|-END){0,16}"#
+        ) {
             let value = toml::Value::from(text.as_str());
-            for text in [format!("x = {value}"), format!("x = [{value}]"), format!("password = '{text}'"), format!("#{text}"), text] {
+            for text in [
+                format!("x = {value}"),
+                format!("x = [{value}]"),
+                format!("password = '{text}'"),
+                format!("#{text}"),
+                text,
+            ] {
                 let masked = mask_plan(&text);
-                prop_assert!(masked.split('\n').map(str::len).eq(text.split('\n').map(str::len)));
-                prop_assert!(DeTable::parse(&text).is_err() || DeTable::parse(&masked).is_ok(), "{}", masked);
+                prop_assert!(
+                    masked
+                        .split('\n')
+                        .map(str::len)
+                        .eq(text.split('\n').map(str::len))
+                );
+                prop_assert!(
+                    DeTable::parse(&text).is_err() || DeTable::parse(&masked).is_ok(),
+                    "{}",
+                    masked
+                );
             }
         }
     }

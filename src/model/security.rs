@@ -1,4 +1,5 @@
-//! The security settings of a cluster's listeners. They contain no secrets, because a plan specifies only where to find them.
+//! The security settings of a cluster's listeners. They contain no secrets, because a plan
+//! specifies only where to find them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,7 +16,8 @@ pub struct SecuritySpec {
     pub(crate) tls: bool,
     /// The SASL user of all clients, or `None` without SASL.
     pub login: Option<Login>,
-    /// How long the brokers' certificates are valid after the cluster is created. `None` means longer than any run.
+    /// How long the brokers' certificates are valid after the cluster is created. `None` means
+    /// longer than any run.
     pub valid: Option<Duration>,
 }
 
@@ -43,7 +45,10 @@ pub enum PasswordSource {
 
 impl SecuritySpec {
     pub(crate) fn client_principal(&self) -> String {
-        self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
+        self.login.as_ref().map_or_else(
+            || format!("User:CN={CLIENT_NAME}"),
+            |login| format!("User:{}", login.user),
+        )
     }
 
     /// Kafka's name of the protocol.

@@ -57,6 +57,10 @@ pub(crate) enum Condition {
 
 impl Condition {
     pub(crate) fn time(&self) -> Option<Duration> {
-        if let Self::Elapsed(time) = self { Some(*time) } else { None }
+        if let Self::Elapsed(time) = self {
+            Some(*time)
+        } else {
+            None
+        }
     }
 }

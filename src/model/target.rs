@@ -35,13 +35,17 @@ pub(crate) enum Coordinator {
 }
 
 impl Target {
-    /// Whether it selects the same nodes whenever it is resolved, including those that are down. A repair needs such a target.
+    /// Whether it selects the same nodes whenever it is resolved, including those that are down. A
+    /// repair needs such a target.
     pub(crate) fn is_fixed(&self) -> bool {
         matches!(self, Self::Node(_) | Self::All | Self::Rack(_))
     }
 
     pub(crate) fn needs_metadata(&self) -> bool {
-        matches!(self, Self::LeaderOf(_) | Self::FollowerOf(_) | Self::Coordinator(_))
+        matches!(
+            self,
+            Self::LeaderOf(_) | Self::FollowerOf(_) | Self::Coordinator(_)
+        )
     }
 }
 
@@ -56,7 +60,9 @@ impl fmt::Display for Target {
             Self::All => f.write_str("all"),
             Self::Rack(rack) => write!(f, "rack({})", rack.name),
             Self::Coordinator(Coordinator::Group(group)) => write!(f, "coordinator-of({group})"),
-            Self::Coordinator(Coordinator::Transaction(group, index)) => write!(f, "transaction-coordinator-of({group}/{index})"),
+            Self::Coordinator(Coordinator::Transaction(group, index)) => {
+                write!(f, "transaction-coordinator-of({group}/{index})")
+            }
         }
     }
 }
@@ -67,9 +73,15 @@ impl Rack {
         text.strip_prefix("rack(")?.strip_suffix(')')
     }
 
-    /// Its members among all `brokers`, which are in ID order. They follow from the plan, because Metadata omits brokers that are down.
+    /// Its members among all `brokers`, which are in ID order. They follow from the plan, because
+    /// Metadata omits brokers that are down.
     pub(crate) fn select(&self, brokers: &[BrokerId]) -> Vec<BrokerId> {
-        brokers.iter().zip(self.all.iter().cycle()).filter(|(_, rack)| **rack == self.name).map(|(broker, _)| *broker).collect()
+        brokers
+            .iter()
+            .zip(self.all.iter().cycle())
+            .filter(|(_, rack)| **rack == self.name)
+            .map(|(broker, _)| *broker)
+            .collect()
     }
 }
 

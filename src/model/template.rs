@@ -4,9 +4,19 @@
 
 use std::ops::Range;
 
-const NAMES: [&str; 8] = ["id", "counter", "key", "uuid", "timestamp", "int", "float", "choice"];
-const KNOWN: &str = "use {id}, {counter}, {key}, {uuid}, {timestamp}, {timestamp:iso}, {int:1..500}, {float:0.00..9.99} or {choice:a|b}; \
-                     write \\{ for a brace before a letter";
+const NAMES: [&str; 8] = [
+    "id",
+    "counter",
+    "key",
+    "uuid",
+    "timestamp",
+    "int",
+    "float",
+    "choice",
+];
+const KNOWN: &str = "use {id}, {counter}, {key}, {uuid}, {timestamp}, {timestamp:iso}, \
+                     {int:1..500}, {float:0.00..9.99} or {choice:a|b}; write \\{ for a brace \
+                     before a letter";
 
 const DECIMALS_MAX: usize = 9;
 
@@ -53,15 +63,26 @@ impl Template {
             literal += before;
             let line = text[start..].lines().next().unwrap_or_default();
             let Some(length) = line.find('}') else {
-                return Err(TemplateError { span: start..start + 1, message: "a placeholder has no closing `}`".to_owned(), hint: KNOWN });
+                return Err(TemplateError {
+                    span: start..start + 1,
+                    message: "a placeholder has no closing `}`".to_owned(),
+                    hint: KNOWN,
+                });
             };
             next = start + length + 1;
             let piece = if before.ends_with('{') && text[next..].starts_with('}') {
-                Err(("a placeholder has double braces".to_owned(), "write {id}, not {{id}}"))
+                Err((
+                    "a placeholder has double braces".to_owned(),
+                    "write {id}, not {{id}}",
+                ))
             } else {
                 placeholder(&line[1..length])
             };
-            let piece = piece.map_err(|(message, hint)| TemplateError { span: start..next, message, hint })?;
+            let piece = piece.map_err(|(message, hint)| TemplateError {
+                span: start..next,
+                message,
+                hint,
+            })?;
             pieces.extend([Piece::Text(std::mem::take(&mut literal)), piece]);
         }
         pieces.push(Piece::Text(literal + &text[next..]));
@@ -71,7 +92,9 @@ impl Template {
 
     /// Whether the text was meant as a template, even if it has mistakes.
     pub(crate) fn is_in(text: &str) -> bool {
-        NAMES.iter().any(|name| text.contains(&format!("{{{name}}}")) || text.contains(&format!("{{{name}:")))
+        NAMES.iter().any(|name| {
+            text.contains(&format!("{{{name}}}")) || text.contains(&format!("{{{name}:"))
+        })
     }
 
     pub(crate) fn has(&self, piece: &Piece) -> bool {
@@ -81,12 +104,21 @@ impl Template {
 
 fn next_placeholder(text: &str, from: usize) -> Option<usize> {
     let braces = text[from..].match_indices('{').map(|(at, _)| from + at);
-    braces.into_iter().find(|at| text[at + 1..].starts_with(|next: char| next.is_ascii_alphabetic()))
+    braces
+        .into_iter()
+        .find(|at| text[at + 1..].starts_with(|next: char| next.is_ascii_alphabetic()))
 }
 
 fn placeholder(text: &str) -> Result<Piece, (String, &'static str)> {
-    let (name, argument) = text.split_once(':').map_or((text, None), |(name, argument)| (name, Some(argument)));
-    let invalid = |hint| (format!("`{{{name}}}` has an invalid argument, or lacks one"), hint);
+    let (name, argument) = text
+        .split_once(':')
+        .map_or((text, None), |(name, argument)| (name, Some(argument)));
+    let invalid = |hint| {
+        (
+            format!("`{{{name}}}` has an invalid argument, or lacks one"),
+            hint,
+        )
+    };
     match (name, argument) {
         ("id", None) => Ok(Piece::Id),
         ("counter", None) => Ok(Piece::Counter),
@@ -95,26 +127,53 @@ fn placeholder(text: &str) -> Result<Piece, (String, &'static str)> {
         ("timestamp", None) => Ok(Piece::Timestamp),
         ("timestamp", Some("iso")) => Ok(Piece::IsoTimestamp),
         ("int", _) => {
-            let range = argument.filter(|range| range.matches('.').count() == 2).and_then(range);
-            range.ok_or_else(|| invalid("write two whole numbers, the lower first, such as {int:1..500}"))
+            let range = argument
+                .filter(|range| range.matches('.').count() == 2)
+                .and_then(range);
+            range.ok_or_else(|| {
+                invalid("write two whole numbers, the lower first, such as {int:1..500}")
+            })
         }
-        ("float", _) => argument.and_then(range).ok_or_else(|| invalid("write the lower bound first, such as {float:0.00..9.99}")),
-        ("choice", Some(choices)) if !choices.is_empty() => Ok(Piece::Choice(choices.split('|').map(str::to_owned).collect())),
-        ("choice", _) => Err(invalid("separate the choices with |, such as {choice:red|green}")),
+        ("float", _) => argument
+            .and_then(range)
+            .ok_or_else(|| invalid("write the lower bound first, such as {float:0.00..9.99}")),
+        ("choice", Some(choices)) if !choices.is_empty() => Ok(Piece::Choice(
+            choices.split('|').map(str::to_owned).collect(),
+        )),
+        ("choice", _) => Err(invalid(
+            "separate the choices with |, such as {choice:red|green}",
+        )),
         _ if NAMES.contains(&name) => Err(invalid(KNOWN)),
-        _ => Err((format!("unknown placeholder `{{{}}}`", String::from_iter(name.chars().take(40))), KNOWN)),
+        _ => Err((
+            format!(
+                "unknown placeholder `{{{}}}`",
+                String::from_iter(name.chars().take(40))
+            ),
+            KNOWN,
+        )),
     }
 }
 
 /// The bound with more decimal places decides how many the values have.
 fn range(text: &str) -> Option<Piece> {
     let (low, high) = text.split_once("..")?;
-    let [low, high] = [low, high].map(|bound| bound.trim().split_once('.').unwrap_or((bound.trim(), "")));
-    let decimals = Some(low.1.len().max(high.1.len())).filter(|decimals| *decimals <= DECIMALS_MAX)?;
-    let scaled = |(whole, fraction): (&str, &str)| format!("{whole}{fraction:0<decimals$}").parse().ok().filter(|_| !whole.is_empty());
+    let [low, high] =
+        [low, high].map(|bound| bound.trim().split_once('.').unwrap_or((bound.trim(), "")));
+    let decimals =
+        Some(low.1.len().max(high.1.len())).filter(|decimals| *decimals <= DECIMALS_MAX)?;
+    let scaled = |(whole, fraction): (&str, &str)| {
+        format!("{whole}{fraction:0<decimals$}")
+            .parse()
+            .ok()
+            .filter(|_| !whole.is_empty())
+    };
     let low = scaled(low)?;
     let high = scaled(high)?;
-    (low <= high).then_some(Piece::Number { low, high, decimals })
+    (low <= high).then_some(Piece::Number {
+        low,
+        high,
+        decimals,
+    })
 }
 
 #[cfg(test)]
@@ -124,25 +183,64 @@ mod tests {
     #[test]
     fn json_braces_are_text_and_placeholders_are_pieces() {
         let text = |text: &str| Piece::Text(text.to_owned());
-        let parsed = Template::parse(r#"{"a":{"b":{int:-1..5}},"c":{float:0..9.50}} \{id}{choice:x|}"#).unwrap();
-        let numbers = [Piece::Number { low: -1, high: 5, decimals: 0 }, Piece::Number { low: 0, high: 950, decimals: 2 }];
+        let parsed =
+            Template::parse(r#"{"a":{"b":{int:-1..5}},"c":{float:0..9.50}} \{id}{choice:x|}"#)
+                .unwrap();
+        let numbers = [
+            Piece::Number {
+                low: -1,
+                high: 5,
+                decimals: 0,
+            },
+            Piece::Number {
+                low: 0,
+                high: 950,
+                decimals: 2,
+            },
+        ];
         let [whole, fraction] = numbers;
         let choice = Piece::Choice(vec!["x".to_owned(), String::new()]);
-        assert_eq!(parsed.0, [text(r#"{"a":{"b":"#), whole, text(r#"},"c":"#), fraction, text("} {id}"), choice]);
+        assert_eq!(
+            parsed.0,
+            [
+                text(r#"{"a":{"b":"#),
+                whole,
+                text(r#"},"c":"#),
+                fraction,
+                text("} {id}"),
+                choice
+            ]
+        );
     }
 
     #[test]
     fn a_mistake_is_reported_with_its_span() {
         for (text, span, message) in [
             ("a {ID}", 2..6, "unknown placeholder `{ID}`"),
-            ("é{int:5..1}", 2..12, "`{int}` has an invalid argument, or lacks one"),
-            ("{int:1.5..2}", 0..12, "`{int}` has an invalid argument, or lacks one"),
-            ("{id:3}", 0..6, "`{id}` has an invalid argument, or lacks one"),
+            (
+                "é{int:5..1}",
+                2..12,
+                "`{int}` has an invalid argument, or lacks one",
+            ),
+            (
+                "{int:1.5..2}",
+                0..12,
+                "`{int}` has an invalid argument, or lacks one",
+            ),
+            (
+                "{id:3}",
+                0..6,
+                "`{id}` has an invalid argument, or lacks one",
+            ),
             ("{id\n}", 0..1, "a placeholder has no closing `}`"),
             ("{{id}}", 1..5, "a placeholder has double braces"),
         ] {
             let error = Template::parse(text).unwrap_err();
-            assert_eq!((error.span, error.message.as_str()), (span, message), "{text}");
+            assert_eq!(
+                (error.span, error.message.as_str()),
+                (span, message),
+                "{text}"
+            );
         }
     }
 }

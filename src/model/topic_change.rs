@@ -10,7 +10,8 @@ use crate::ids::{BrokerId, PartitionIndex};
 pub(crate) struct Reshape {
     /// The partition count, or `None` if unchanged.
     pub(crate) partitions: Option<u32>,
-    /// The replica placement. `None` keeps the replication factor, and also the assignment if the partition count is unchanged.
+    /// The replica placement. `None` keeps the replication factor, and also the assignment if the
+    /// partition count is unchanged.
     pub(crate) replication: Option<Replication>,
     /// The complete set of properties, or `None` if unchanged.
     pub(crate) config: Option<BTreeMap<String, String>>,
@@ -42,7 +43,8 @@ pub(crate) enum Reassignment {
     One(PartitionIndex, Vec<BrokerId>),
     /// Each partition to its brokers, by index.
     Each(Vec<Vec<BrokerId>>),
-    /// Round-robin over these brokers, or over all if the list is empty. The replication factor is unchanged.
+    /// Round-robin over these brokers, or over all if the list is empty. The replication factor is
+    /// unchanged.
     Over(Vec<BrokerId>),
 }
 

@@ -1,5 +1,5 @@
-//! The time windows over which metrics are computed, as plans and result files name them. `analyze::metrics` maps them to a run's seconds
-//! and steps.
+//! The time windows over which metrics are computed, as plans and result files name them.
+//! `analyze::metrics` maps them to a run's seconds and steps.
 
 use std::fmt;
 
@@ -16,14 +16,20 @@ pub enum Window {
     Run,
     /// `steps`: the windows of all steps.
     Steps,
-    /// `step 2`: the window of the plan's nth step, including its parts. Steps are numbered from 1 in firing order.
+    /// `step 2`: the window of the plan's nth step, including its parts. Steps are numbered from 1
+    /// in firing order.
     Step(u32),
     /// `kill`: the windows of all steps and step parts with this action.
     Action(String),
 }
 
-const NAMED: [(Window, &str); 5] =
-    [(Window::WarmUp, "warm-up"), (Window::Baseline, "baseline"), (Window::After, "after"), (Window::Run, "run"), (Window::Steps, "steps")];
+const NAMED: [(Window, &str); 5] = [
+    (Window::WarmUp, "warm-up"),
+    (Window::Baseline, "baseline"),
+    (Window::After, "after"),
+    (Window::Run, "run"),
+    (Window::Steps, "steps"),
+];
 
 impl Window {
     /// Names of the windows that do not depend on the plan.
@@ -31,9 +37,21 @@ impl Window {
 
     /// Parses the [`Display`](fmt::Display) form. Any text that names no other window is an action.
     pub(crate) fn read(text: &str) -> Self {
-        let named = NAMED.iter().find(|(_, name)| *name == text).map(|(window, _)| window.clone());
-        let number = || text.strip_prefix("step ")?.trim().parse().ok().filter(|number| *number > 0).map(Self::Step);
-        named.or_else(number).unwrap_or_else(|| Self::Action(text.to_owned()))
+        let named = NAMED
+            .iter()
+            .find(|(_, name)| *name == text)
+            .map(|(window, _)| window.clone());
+        let number = || {
+            text.strip_prefix("step ")?
+                .trim()
+                .parse()
+                .ok()
+                .filter(|number| *number > 0)
+                .map(Self::Step)
+        };
+        named
+            .or_else(number)
+            .unwrap_or_else(|| Self::Action(text.to_owned()))
     }
 
     /// Whether it is a step window: all steps, one step, or the steps of one action.
@@ -47,7 +65,12 @@ impl fmt::Display for Window {
         match self {
             Self::Step(number) => write!(f, "step {number}"),
             Self::Action(action) => f.write_str(action),
-            named => f.write_str(NAMED.iter().find(|(window, _)| window == named).map_or("", |(_, name)| name)),
+            named => f.write_str(
+                NAMED
+                    .iter()
+                    .find(|(window, _)| window == named)
+                    .map_or("", |(_, name)| name),
+            ),
         }
     }
 }
@@ -59,7 +82,11 @@ mod tests {
     #[test]
     fn what_is_written_reads_back() {
         assert_eq!(NAMED.map(|(_, name)| name), Window::NAMES);
-        let others = [Window::Step(1), Window::Step(12), Window::Action("add-partitions".to_owned())];
+        let others = [
+            Window::Step(1),
+            Window::Step(12),
+            Window::Action("add-partitions".to_owned()),
+        ];
         for window in NAMED.map(|(window, _)| window).into_iter().chain(others) {
             assert_eq!(Window::read(&window.to_string()), window);
         }

@@ -98,25 +98,43 @@ impl Default for Workload {
 }
 
 impl Workload {
-    /// A name without `producer.`, `consumer.` or `topic.` before it goes to the producers, unless only consumers have it or run.
+    /// A name without `producer.`, `consumer.` or `topic.` before it goes to the producers, unless
+    /// only consumers have it or run.
     ///
     /// # Errors
     /// Why the property cannot be set here. The text does not contain the value.
     pub(crate) fn set_property(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let prefixes = [("producer.", Owner::Producer), ("consumer.", Owner::Consumer), ("topic.", Owner::Topic)];
-        let is_librdkafka = self.engine == EngineKind::Librdkafka && name.starts_with("topic.metadata.");
-        let prefixed =
-            prefixes.into_iter().find_map(|(prefix, owner)| Some((owner, name.strip_prefix(prefix).filter(|_| !is_librdkafka)?)));
-        let is_of_consumers = self.producers == 0 || (consumer_config::exists(name) && producer_config::setting(name).is_none());
-        let (owner, name) = prefixed.unwrap_or((if is_of_consumers { Owner::Consumer } else { Owner::Producer }, name));
+        let prefixes = [
+            ("producer.", Owner::Producer),
+            ("consumer.", Owner::Consumer),
+            ("topic.", Owner::Topic),
+        ];
+        let is_librdkafka =
+            self.engine == EngineKind::Librdkafka && name.starts_with("topic.metadata.");
+        let prefixed = prefixes.into_iter().find_map(|(prefix, owner)| {
+            Some((owner, name.strip_prefix(prefix).filter(|_| !is_librdkafka)?))
+        });
+        let is_of_consumers = self.producers == 0
+            || (consumer_config::exists(name) && producer_config::setting(name).is_none());
+        let (owner, name) = prefixed.unwrap_or((
+            if is_of_consumers {
+                Owner::Consumer
+            } else {
+                Owner::Producer
+            },
+            name,
+        ));
         if is_security(name) || is_secret(name) {
-            return Err(format!("`{name}` is a security setting; put it in the file of --command-config"));
+            return Err(format!(
+                "`{name}` is a security setting; put it in the file of --command-config"
+            ));
         } else if name == "bootstrap.servers" {
             return Err(format!("`{name}` selects no cluster; use --bootstrap"));
         } else if name == "client.id" || name.ends_with("serializer") {
             return Err(format!("`{name}` is set by chaos"));
         }
-        self.properties.insert((owner, name.to_owned()), value.to_owned());
+        self.properties
+            .insert((owner, name.to_owned()), value.to_owned());
         Ok(())
     }
 
@@ -133,17 +151,35 @@ impl Workload {
     /// The warm-up and the measured time of the plan.
     pub(crate) fn phases(&self) -> [Duration; 2] {
         match self.rate {
-            _ if self.ends_with_its_work() && self.backlog_bytes.is_none() => [Duration::ZERO, self.duration.unwrap_or(UNLIMITED)],
-            _ if self.ends_with_its_work() => [self.warmup.unwrap_or(Duration::ZERO), self.duration.unwrap_or(UNLIMITED)],
-            Some(TotalRate::PerSecond(_)) => [self.warmup.unwrap_or(WARMUP), self.duration.unwrap_or(DURATION_AT_FIXED_RATE)],
-            _ => [self.warmup.unwrap_or(WARMUP), self.duration.unwrap_or(DURATION)],
+            _ if self.ends_with_its_work() && self.backlog_bytes.is_none() => {
+                [Duration::ZERO, self.duration.unwrap_or(UNLIMITED)]
+            }
+            _ if self.ends_with_its_work() => [
+                self.warmup.unwrap_or(Duration::ZERO),
+                self.duration.unwrap_or(UNLIMITED),
+            ],
+            Some(TotalRate::PerSecond(_)) => [
+                self.warmup.unwrap_or(WARMUP),
+                self.duration.unwrap_or(DURATION_AT_FIXED_RATE),
+            ],
+            _ => [
+                self.warmup.unwrap_or(WARMUP),
+                self.duration.unwrap_or(DURATION),
+            ],
         }
     }
 
     /// The plan of one run. With steps, which set limits, the time is measured after them.
-    pub(crate) fn text(&self, brokers: usize, rate: TotalRate, [warmup, duration]: [Duration; 2], has_steps: bool) -> String {
+    pub(crate) fn text(
+        &self,
+        brokers: usize,
+        rate: TotalRate,
+        [warmup, duration]: [Duration; 2],
+        has_steps: bool,
+    ) -> String {
         let mut text = format!("name = {}\n\n[cluster]\n", Value::from(&self.name));
-        text += "# The brokers free the disk space of one run before the next.\nconfig = { \"log.segment.delete.delay.ms\" = 1000 }\n";
+        text += "# The brokers free the disk space of one run before the next.\nconfig = { \
+                 \"log.segment.delete.delay.ms\" = 1000 }\n";
         let topics = match &self.existing_topic {
             Some(name) => format!("existing-topics = [{}]", Value::from(name)),
             None => {
@@ -158,18 +194,32 @@ impl Workload {
             text.push_str(&self.consumers(&topics));
         }
         let second = Duration::from_secs(1);
-        let phases =
-            if has_steps { [warmup, second, (duration * 3 / 2 + second).min(UNLIMITED)] } else { [warmup, duration, Duration::ZERO] };
+        let phases = if has_steps {
+            [warmup, second, (duration * 3 / 2 + second).min(UNLIMITED)]
+        } else {
+            [warmup, duration, Duration::ZERO]
+        };
         let [warmup, steady, recovery] = phases.map(show_duration);
-        text + &format!("\n[phases]\nwarmup = \"{warmup}\"\nsteady = \"{steady}\"\nrecovery = \"{recovery}\"\n")
+        text + &format!(
+            "\n[phases]\nwarmup = \"{warmup}\"\nsteady = \"{steady}\"\nrecovery = \"{recovery}\"\n"
+        )
     }
 
     fn topic(&self, brokers: usize) -> String {
         let replicas = self.replicas.unwrap_or(brokers.min(REPLICAS));
-        let partitions = self.partitions.map_or(PARTITIONS_PER_BROKER * brokers, |partitions| partitions as usize);
-        let count = if self.topics == 1 { String::new() } else { format!("count = {}\n", self.topics) };
+        let partitions = self
+            .partitions
+            .map_or(PARTITIONS_PER_BROKER * brokers, |partitions| {
+                partitions as usize
+            });
+        let count = if self.topics == 1 {
+            String::new()
+        } else {
+            format!("count = {}\n", self.topics)
+        };
         format!(
-            "\n[[topic]]\nname = \"{TOPIC}\"\n{count}partitions = {partitions}\nreplication = {replicas}\n{}",
+            "\n[[topic]]\nname = \"{TOPIC}\"\n{count}partitions = {partitions}\nreplication = \
+             {replicas}\n{}",
             self.config(Owner::Topic)
         )
     }
@@ -182,50 +232,92 @@ impl Workload {
         };
         let mut record = InlineTable::from_iter([("size", show_size(self.size_bytes))]);
         record.extend(self.keys.map(|keys| ("keys", i64::from(keys))));
-        record.extend(self.compression_ratio.map(|ratio| ("compression-ratio", ratio)));
+        record.extend(
+            self.compression_ratio
+                .map(|ratio| ("compression-ratio", ratio)),
+        );
         let lines = [
-            Some(format!("{} = {}", if self.topics == 1 { "count" } else { "per-topic" }, u64::from(self.producers) * u64::from(share))),
+            Some(format!(
+                "{} = {}",
+                if self.topics == 1 {
+                    "count"
+                } else {
+                    "per-topic"
+                },
+                u64::from(self.producers) * u64::from(share)
+            )),
             (share > 1).then(|| format!("share = {share}")),
-            (self.engine != EngineKind::Native).then(|| format!("engine = \"{}\"", self.engine.name())),
+            (self.engine != EngineKind::Native)
+                .then(|| format!("engine = \"{}\"", self.engine.name())),
             Some(format!("{topics}\nrate = \"{rate}\"")),
             self.records.map(|records| format!("records = {records}")),
             Some(format!("record = {record}")),
         ];
-        format!("\n[[producers]]\nname = \"{PRODUCERS}\"\n{}{}", joined(lines), self.config(Owner::Producer))
+        format!(
+            "\n[[producers]]\nname = \"{PRODUCERS}\"\n{}{}",
+            joined(lines),
+            self.config(Owner::Producer)
+        )
     }
 
     fn consumers(&self, topics: &str) -> String {
         let lines = [
-            Some(format!("count = {}\n{topics}", u64::from(self.consumers) * u64::from(self.topics))),
+            Some(format!(
+                "count = {}\n{topics}",
+                u64::from(self.consumers) * u64::from(self.topics)
+            )),
             (self.groups > 1).then(|| format!("fan-out = {}", self.groups)),
             (self.engine == EngineKind::Java).then(|| "engine = \"java\"".to_owned()),
-            self.backlog_bytes.map(|bytes| format!("backlog = \"{}\"", show_size(bytes))),
+            self.backlog_bytes
+                .map(|bytes| format!("backlog = \"{}\"", show_size(bytes))),
         ];
-        format!("\n[[consumers]]\nname = \"{CONSUMERS}\"\n{}{}", joined(lines), self.config(Owner::Consumer))
+        format!(
+            "\n[[consumers]]\nname = \"{CONSUMERS}\"\n{}{}",
+            joined(lines),
+            self.config(Owner::Consumer)
+        )
     }
 
     fn config(&self, owner: Owner) -> String {
         let own = self.properties.iter().filter(|((of, _), _)| *of == owner);
         let config = InlineTable::from_iter(own.map(|((_, name), value)| (name, value)));
-        if config.is_empty() { String::new() } else { format!("config = {config}\n") }
+        if config.is_empty() {
+            String::new()
+        } else {
+            format!("config = {config}\n")
+        }
     }
 
-    /// Rising batch sizes, fetch sizes, and numbers of clients and partitions, as assignments of `--set`. Given numbers stay.
+    /// Rising batch sizes, fetch sizes, and numbers of clients and partitions, as assignments of
+    /// `--set`. Given numbers stay.
     pub(crate) fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 4] {
         // librdkafka's default is the largest size already.
         let has_size = self.engine == EngineKind::Librdkafka;
-        let batches = TRIED_BATCH_BYTES
-            .map(|size| Vec::from_iter((!has_size).then(|| format!("producers.{PRODUCERS}.config.\"batch.size\"={size}"))));
+        let batches = TRIED_BATCH_BYTES.map(|size| {
+            Vec::from_iter(
+                (!has_size).then(|| format!("producers.{PRODUCERS}.config.\"batch.size\"={size}")),
+            )
+        });
         let clients = TRIED_CLIENTS.map(|count| {
-            let producers = (!self.has_given_counts[0]).then(|| format!("producers.{PRODUCERS}.count={count}"));
-            let consumers = (!self.has_given_counts[1] && self.groups > 0).then(|| format!("consumers.{CONSUMERS}.count={count}"));
+            let producers =
+                (!self.has_given_counts[0]).then(|| format!("producers.{PRODUCERS}.count={count}"));
+            let consumers = (!self.has_given_counts[1] && self.groups > 0)
+                .then(|| format!("consumers.{CONSUMERS}.count={count}"));
             producers.into_iter().chain(consumers).collect()
         });
         let is_open = self.partitions.is_none() && self.existing_topic.is_none();
-        let partitions =
-            TRIED_PARTITIONS_PER_BROKER.map(|each| Vec::from_iter(is_open.then(|| format!("topic.{TOPIC}.partitions={}", each * brokers))));
-        let fetches = vec![format!("consumers.{CONSUMERS}.config.\"max.partition.fetch.bytes\"={TRIED_FETCH_BYTES}")];
-        [batches.into(), vec![fetches], clients.into(), partitions.into()]
+        let partitions = TRIED_PARTITIONS_PER_BROKER.map(|each| {
+            Vec::from_iter(is_open.then(|| format!("topic.{TOPIC}.partitions={}", each * brokers)))
+        });
+        let fetches = vec![format!(
+            "consumers.{CONSUMERS}.config.\"max.partition.fetch.bytes\"={TRIED_FETCH_BYTES}"
+        )];
+        [
+            batches.into(),
+            vec![fetches],
+            clients.into(),
+            partitions.into(),
+        ]
     }
 
     /// The properties of clients or topics that the plan does not have.
@@ -235,38 +327,78 @@ impl Workload {
             Owner::Consumer => self.consumers == 0 || self.groups == 0,
             Owner::Topic => self.existing_topic.is_some(),
         };
-        self.properties.keys().filter(move |(owner, _)| is_unused(*owner)).map(|(_, name)| name.as_str())
+        self.properties
+            .keys()
+            .filter(move |(owner, _)| is_unused(*owner))
+            .map(|(_, name)| name.as_str())
     }
 }
 
-/// A producer's rate has a maximum, so several share a client for a higher one. Returns their number, and the rate of each.
+/// A producer's rate has a maximum, so several share a client for a higher one. Returns their
+/// number, and the rate of each.
 fn divide(rate_of_client: f64) -> (u32, String) {
     let producers = (rate_of_client / RATE_MAX).ceil();
-    (producers as u32, format!("{}/s", ((rate_of_client / producers * 1e6).round() / 1e6).max(1e-6)))
+    (
+        producers as u32,
+        format!(
+            "{}/s",
+            ((rate_of_client / producers * 1e6).round() / 1e6).max(1e-6)
+        ),
+    )
 }
 
 fn joined<const N: usize>(lines: [Option<String>; N]) -> String {
-    lines.into_iter().flatten().map(|line| line + "\n").collect()
+    lines
+        .into_iter()
+        .flatten()
+        .map(|line| line + "\n")
+        .collect()
 }
 
-/// The assignments that divide a total rate among the clients of a plan's producers, whatever has set their number.
+/// The assignments that divide a total rate among the clients of a plan's producers, whatever has
+/// set their number.
 pub(crate) fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
-    let Some(group) = plan.producers.first() else { return Vec::new() };
+    let Some(group) = plan.producers.first() else {
+        return Vec::new();
+    };
     let (factor, rate) = divide(rate as f64 / f64::from(group.count));
     let mut assignments = vec![format!("rate={rate}")];
     if factor > 1 {
-        let (key, count) = group.profile.per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
-        assignments.extend([format!("{key}={}", count * factor), format!("share={}", group.share.map_or(1, u32::from) * factor)]);
+        let (key, count) = group
+            .profile
+            .per_topic
+            .map_or(("count", group.count), |count| ("per-topic", count.get()));
+        assignments.extend([
+            format!("{key}={}", count * factor),
+            format!("share={}", group.share.map_or(1, u32::from) * factor),
+        ]);
     }
-    assignments.iter().map(|assignment| format!("producers.0.{assignment}")).collect()
+    assignments
+        .iter()
+        .map(|assignment| format!("producers.0.{assignment}"))
+        .collect()
 }
 
 /// The assignments that stop a broker for a while, and then wait for it to catch up.
-pub(crate) fn broker_down(broker: BrokerId, down: Duration, catch_up: Option<Duration>) -> [String; 2] {
+pub(crate) fn broker_down(
+    broker: BrokerId,
+    down: Duration,
+    catch_up: Option<Duration>,
+) -> [String; 2] {
     let down = show_duration(down);
-    let restart = format!("{{ at = '0s', restart = {{ broker = {broker}, how = 'stop', down = '{down}' }} }}");
-    let wait = catch_up.map(|within| format!(", {{ at = '{down}', wait = {{ for = 'isr-full', within = '{}' }} }}", show_duration(within)));
-    [format!("step=[{restart}{}]", wait.unwrap_or_default()), "phases.recovery=1s".to_owned()]
+    let restart = format!(
+        "{{ at = '0s', restart = {{ broker = {broker}, how = 'stop', down = '{down}' }} }}"
+    );
+    let wait = catch_up.map(|within| {
+        format!(
+            ", {{ at = '{down}', wait = {{ for = 'isr-full', within = '{}' }} }}",
+            show_duration(within)
+        )
+    });
+    [
+        format!("step=[{restart}{}]", wait.unwrap_or_default()),
+        "phases.recovery=1s".to_owned(),
+    ]
 }
 
 /// The assignment of `--set` that stops the producers after this many records.
@@ -281,30 +413,77 @@ mod tests {
 
     #[test]
     fn the_total_rate_is_divided_among_the_clients_of_all_topics() {
-        for (topics, producers, rate) in [(1, 1, 50_000.0), (1, 2, 5_000_000.0), (10, 4, 1_000.0), (2, 1, 2_000_002.0)] {
-            let workload = Workload { topics, producers, ..Workload::default() };
+        for (topics, producers, rate) in [
+            (1, 1, 50_000.0),
+            (1, 2, 5_000_000.0),
+            (10, 4, 1_000.0),
+            (2, 1, 2_000_002.0),
+        ] {
+            let workload = Workload {
+                topics,
+                producers,
+                ..Workload::default()
+            };
             let text = workload.text(3, TotalRate::PerSecond(rate), workload.phases(), false);
-            let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
+            let plan = crate::plan::read("p.toml", &text)
+                .unwrap_or_else(|problems| panic!("{problems}"))
+                .plan;
             let group = &Forecast::of_scenario(&plan).groups[0];
-            assert!((group.records_per_second.unwrap() - rate).abs() < 1e-3, "{text}");
-            assert_eq!((group.clients, plan.topics.len() as u32, plan.is_load_test()), (topics * producers, topics, true), "{text}");
+            assert!(
+                (group.records_per_second.unwrap() - rate).abs() < 1e-3,
+                "{text}"
+            );
+            assert_eq!(
+                (group.clients, plan.topics.len() as u32, plan.is_load_test()),
+                (topics * producers, topics, true),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn a_property_goes_to_its_owner_and_a_secret_is_refused_without_its_value() {
         let mut workload = Workload::default();
-        for name in ["linger.ms", "fetch.min.bytes", "topic.min.insync.replicas", "consumer.fetch.max.wait.ms"] {
+        for name in [
+            "linger.ms",
+            "fetch.min.bytes",
+            "topic.min.insync.replicas",
+            "consumer.fetch.max.wait.ms",
+        ] {
             workload.set_property(name, "2").unwrap();
         }
-        let plan = crate::plan::read("p.toml", &workload.text(3, TotalRate::Max, workload.phases(), false)).unwrap().plan;
-        let names = |config: &BTreeMap<String, String>| Vec::from_iter(config.keys().cloned()).join(" ");
+        let plan = crate::plan::read(
+            "p.toml",
+            &workload.text(3, TotalRate::Max, workload.phases(), false),
+        )
+        .unwrap()
+        .plan;
+        let names =
+            |config: &BTreeMap<String, String>| Vec::from_iter(config.keys().cloned()).join(" ");
         assert_eq!(
-            [&plan.producers[0].config, &plan.consumers[0].config, &plan.topics[0].config].map(names),
-            ["linger.ms", "fetch.max.wait.ms fetch.min.bytes", "min.insync.replicas"]
+            [
+                &plan.producers[0].config,
+                &plan.consumers[0].config,
+                &plan.topics[0].config
+            ]
+            .map(names),
+            [
+                "linger.ms",
+                "fetch.max.wait.ms fetch.min.bytes",
+                "min.insync.replicas"
+            ]
         );
-        for name in ["sasl.jaas.config", "consumer.ssl.key.password", "bootstrap.servers"] {
-            assert!(!workload.set_property(name, "hunter2").unwrap_err().contains("hunter2"));
+        for name in [
+            "sasl.jaas.config",
+            "consumer.ssl.key.password",
+            "bootstrap.servers",
+        ] {
+            assert!(
+                !workload
+                    .set_property(name, "hunter2")
+                    .unwrap_err()
+                    .contains("hunter2")
+            );
         }
     }
 }

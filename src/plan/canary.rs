@@ -1,4 +1,5 @@
-//! The plan of `chaos watch`: one partition led by each broker, and a light load on all of them. Pure.
+//! The plan of `chaos watch`: one partition led by each broker, and a light load on all of them.
+//! Pure.
 
 use std::time::Duration;
 
@@ -14,13 +15,23 @@ pub(crate) fn is_its_plan(plan: &Scenario) -> bool {
     plan.source.path == PATH && plan.watch.is_some()
 }
 
-/// The run of a watch spreads the leaders over the brokers. `duration` is `None` for a watch that ends with a signal.
+/// The run of a watch spreads the leaders over the brokers. `duration` is `None` for a watch that
+/// ends with a signal.
 pub(crate) fn text(brokers: usize, duration: Option<Duration>) -> String {
     let replication = REPLICAS.min(brokers);
-    let duration = duration.map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration))).unwrap_or_default();
+    let duration = duration
+        .map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration)))
+        .unwrap_or_default();
     let rate = RECORDS_PER_PARTITION_SECOND * brokers;
-    let expectations = ["records.failed", "records.indeterminate", "records.lost", "outage.hang"];
-    let expectations = expectations.map(|metric| format!("\n[[expect]]\nmetric = \"{metric}\"\nis = \"== 0\"\n")).concat();
+    let expectations = [
+        "records.failed",
+        "records.indeterminate",
+        "records.lost",
+        "outage.hang",
+    ];
+    let expectations = expectations
+        .map(|metric| format!("\n[[expect]]\nmetric = \"{metric}\"\nis = \"== 0\"\n"))
+        .concat();
     format!(
         r#"name = "watch"
 about = "Writes to every broker, and reports the restarts and leader moves that it observes."
@@ -54,9 +65,17 @@ mod tests {
 
     #[test]
     fn there_is_a_partition_for_every_broker() {
-        let plan = crate::plan::read(PATH, &text(2, Some(Duration::from_secs(90)))).unwrap().plan;
+        let plan = crate::plan::read(PATH, &text(2, Some(Duration::from_secs(90))))
+            .unwrap()
+            .plan;
         assert_eq!(plan.watch.unwrap().duration, Some(Duration::from_secs(90)));
-        assert_eq!((plan.topics[0].partitions, plan.topics[0].replication.count()), (2, 2));
+        assert_eq!(
+            (
+                plan.topics[0].partitions,
+                plan.topics[0].replication.count()
+            ),
+            (2, 2)
+        );
         assert!(is_its_plan(&plan));
     }
 }

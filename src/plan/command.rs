@@ -1,23 +1,37 @@
-//! Adds the application after `--` and `--create-topic` options to a plan. They are appended as text, so the stored plan is complete.
+//! Adds the application after `--` and `--create-topic` options to a plan. They are appended as
+//! text, so the stored plan is complete.
 
 use std::collections::BTreeSet;
 
 use crate::ordering::CollectTree;
 
-/// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
+/// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a
+/// list moves to the end as tables.
 pub(crate) fn extendable(text: &str, key: &str) -> String {
     let moved = || {
         let entries = text.parse::<toml::Table>().ok()?.remove(key)?;
         let syntax = super::syntax::parse(text);
-        let (name, list) = syntax.tree.get_ref().iter().find(|(name, _)| name.get_ref() == key)?;
+        let (name, list) = syntax
+            .tree
+            .get_ref()
+            .iter()
+            .find(|(name, _)| name.get_ref() == key)?;
         let start = name.span().start;
         let end = list.span().end;
-        if has_array_header(text, start) || entries.as_array()?.is_empty() || !entries.as_array()?.iter().all(toml::Value::is_table) {
+        if has_array_header(text, start)
+            || entries.as_array()?.is_empty()
+            || !entries.as_array()?.iter().all(toml::Value::is_table)
+        {
             return None;
         }
         // Errors in the other lines keep their line numbers.
         let blank = "\n".repeat(text[start..end].matches('\n').count());
-        Some(format!("{}{blank}{}\n\n{}", &text[..start], &text[end..], toml::Table::from_iter([(key.to_owned(), entries)])))
+        Some(format!(
+            "{}{blank}{}\n\n{}",
+            &text[..start],
+            &text[end..],
+            toml::Table::from_iter([(key.to_owned(), entries)])
+        ))
     };
     moved().unwrap_or_else(|| text.to_owned())
 }
@@ -27,7 +41,10 @@ pub(crate) const COMMAND_MARK: &str = "# The command after `--`.";
 
 /// An `[[apps]]` table named `app`, to be appended to a plan.
 pub(crate) fn command_app(command: &[String]) -> String {
-    format!("\n\n{COMMAND_MARK}\n[[apps]]\nname = \"app\"\ncommand = {}\n", toml::Value::from(command.to_vec()))
+    format!(
+        "\n\n{COMMAND_MARK}\n[[apps]]\nname = \"app\"\ncommand = {}\n",
+        toml::Value::from(command.to_vec())
+    )
 }
 
 /// Starts the comment that records one `--set`.
@@ -40,20 +57,31 @@ pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
     format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers, ""))
 }
 
-/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them. `more` continues its `config`.
+/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them. `more`
+/// continues its `config`.
 pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
     let name = toml::Value::from(name);
     let replicas = brokers.min(3);
-    let config = format!("config = {{ \"min.insync.replicas\" = {}{more} }}", replicas.saturating_sub(1).max(1));
+    let config = format!(
+        "config = {{ \"min.insync.replicas\" = {}{more} }}",
+        replicas.saturating_sub(1).max(1)
+    );
     format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
 }
 
 pub(crate) fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
-    let topics = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-    topics.filter_map(|topic| topic.get("name")?.as_str()).collect_tree()
+    let topics = written
+        .get("topic")
+        .and_then(toml::Value::as_array)
+        .into_iter()
+        .flatten();
+    topics
+        .filter_map(|topic| topic.get("name")?.as_str())
+        .collect_tree()
 }
 
 /// Whether the key that starts at this byte is written as `[[key]]`.
 pub(super) fn has_array_header(text: &str, key_start: usize) -> bool {
-    text.get(..key_start).is_some_and(|before| before.trim_end().ends_with("[["))
+    text.get(..key_start)
+        .is_some_and(|before| before.trim_end().ends_with("[["))
 }

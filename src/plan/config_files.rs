@@ -1,7 +1,8 @@
 //! Copies the files that `config-file` names into the plan's text, as `[[config-files]]` tables.
 //!
-//! The text is then self-contained: checking, varying, storing and resuming it need no other file. A value is copied only if its property
-//! is known and not a secret, so nothing else can reach a diagnostic or a result. `crate::properties` interprets the values.
+//! The text is then self-contained: checking, varying, storing and resuming it need no other file.
+//! A value is copied only if its property is known and not a secret, so nothing else can reach a
+//! diagnostic or a result. `crate::properties` interprets the values.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -25,13 +26,18 @@ const NAME_BYTES_MAX: usize = 200;
 /// A longer name without a separator is more likely a line of a private key.
 const WORD_BYTES_MAX: usize = 24;
 
-/// The text of the plan at `plan`, followed by a copy of each file that it names and has not embedded yet.
+/// The text of the plan at `plan`, followed by a copy of each file that it names and has not
+/// embedded yet.
 pub(crate) fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
     embed_for(plan, text, &[text])
 }
 
 /// Like `embed`, for the files that any variant of the text names.
-pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
+pub(crate) fn embed_for(
+    plan: &Path,
+    text: &str,
+    variants: &[impl AsRef<str>],
+) -> Result<String, Problems> {
     let mut copies = BTreeMap::new();
     let mut bytes = text.len();
     for variant in variants.iter().map(AsRef::as_ref) {
@@ -45,38 +51,58 @@ pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -
                     bytes += copy.len();
                     copies.insert(name, copy);
                 }
-                Err((message, hint)) => problems.push(Problem::error(span.clone(), message).hint(hint)),
+                Err((message, hint)) => {
+                    problems.push(Problem::error(span.clone(), message).hint(hint))
+                }
             }
             if bytes > text.len().max(PLAN_BYTES_MAX as usize) {
-                let problem = Problem::error(span, format!("the plan and its files exceed {PLAN_BYTES_MAX} bytes"));
+                let problem = Problem::error(
+                    span,
+                    format!("the plan and its files exceed {PLAN_BYTES_MAX} bytes"),
+                );
                 problems.push(problem.hint("use fewer or smaller files"));
                 break;
             }
         }
         if !problems.is_empty() {
-            return Err(Problems::new(&plan.display().to_string(), variant, problems));
+            return Err(Problems::new(
+                &plan.display().to_string(),
+                variant,
+                problems,
+            ));
         }
     }
-    Ok(copies.values().fold(text.to_owned(), |text, copy| text + copy))
+    Ok(copies
+        .values()
+        .fold(text.to_owned(), |text, copy| text + copy))
 }
 
-/// The files that a plan names but has not embedded. Invalid TOML yields none, and is reported when the plan is checked.
+/// The files that a plan names but has not embedded. Invalid TOML yields none, and is reported when
+/// the plan is checked.
 fn missing(text: &str) -> Vec<(String, Range<usize>)> {
-    let Ok(root) = DeTable::parse(text) else { return Vec::new() };
+    let Ok(root) = DeTable::parse(text) else {
+        return Vec::new();
+    };
     let strings = |section: &str, key: &str| -> Vec<(String, Range<usize>)> {
         let string = |table: &Spanned<DeValue<'_>>| {
             let value = table.get_ref().as_table()?.get(key)?;
             Some((value.get_ref().as_str()?.to_owned(), value.span()))
         };
-        let Some(section) = root.get_ref().get(section) else { return Vec::new() };
+        let Some(section) = root.get_ref().get(section) else {
+            return Vec::new();
+        };
         match section.get_ref() {
             DeValue::Array(tables) => tables.iter().filter_map(string).collect(),
             _ => string(section).into_iter().collect(),
         }
     };
     let embedded = strings("config-files", "path");
-    let named = ["cluster", "producers", "consumer-groups"].into_iter().flat_map(|section| strings(section, "config-file"));
-    named.filter(|(name, _)| embedded.iter().all(|(path, _)| path != name)).collect()
+    let named = ["cluster", "producers", "consumer-groups"]
+        .into_iter()
+        .flat_map(|section| strings(section, "config-file"));
+    named
+        .filter(|(name, _)| embedded.iter().all(|(path, _)| path != name))
+        .collect()
 }
 
 /// The table for one file. The error is a message and a hint.
@@ -87,16 +113,32 @@ fn copy(plan: &Path, name: &str) -> Result<String, (String, &'static str)> {
     let text = read(&path).map_err(|error| (format!("cannot read {shown}: {error}"), hint))?;
     let entries = parse(&text);
     if entries.len() > PROPERTIES_MAX {
-        return Err((format!("{shown} has {} properties; the limit is {PROPERTIES_MAX}", entries.len()), "remove unused properties"));
+        return Err((
+            format!(
+                "{shown} has {} properties; the limit is {PROPERTIES_MAX}",
+                entries.len()
+            ),
+            "remove unused properties",
+        ));
     }
     if let Some(entry) = entries.iter().find(|entry| !is_property(entry)) {
         // The line is not shown, because it may be part of a secret.
-        let hint = "write `name=value`; end a line with a backslash to continue its value on the next line";
-        return Err((format!("{shown}:{}: this line is not a property with a value", entry.line), hint));
+        let hint = "write `name=value`; end a line with a backslash to continue its value on the \
+                    next line";
+        return Err((
+            format!(
+                "{shown}:{}: this line is not a property with a value",
+                entry.line
+            ),
+            hint,
+        ));
     }
     let lines: String = entries.iter().map(line).collect();
     let path = toml::Value::from(name);
-    Ok(format!("\n\n# Copied by chaos, without secret or unused values.\n[[config-files]]\npath = {path}\n[config-files.lines]\n{lines}"))
+    Ok(format!(
+        "\n\n# Copied by chaos, without secret or unused values.\n[[config-files]]\npath = \
+         {path}\n[config-files.lines]\n{lines}"
+    ))
 }
 
 fn read(path: &Path) -> io::Result<String> {
@@ -107,19 +149,30 @@ fn read(path: &Path) -> io::Result<String> {
     decode(&read_up_to(File::open(path)?, FILE_BYTES_MAX)?)
 }
 
-/// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.
+/// Java accepts any line as a property. A stray line of a secret would then be printed as an
+/// unknown name.
 fn is_property(PropertyEntry { name, value, .. }: &PropertyEntry) -> bool {
     let is_name = name.len() <= NAME_BYTES_MAX
         && name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     let has_value = !value.trim_matches(['=', ' ', '\t']).is_empty();
     is_name && (name.contains(['.', '_']) || name.len() <= WORD_BYTES_MAX && has_value)
 }
 
 /// `LINE = "name=value"`, or `LINE = "name"` if the value is left out.
 fn line(PropertyEntry { line, name, value }: &PropertyEntry) -> String {
-    let with_value = format!("{line} = {}\n", toml::Value::from(format!("{name}={}", value.trim())));
+    let with_value = format!(
+        "{line} = {}\n",
+        toml::Value::from(format!("{name}={}", value.trim()))
+    );
     // Masking recognises secrets by name and by content.
-    let is_copied = properties::is_read_from_files(name) && secret::mask_plan(&with_value) == with_value;
-    if is_copied { with_value } else { format!("{line} = \"{name}\"\n") }
+    let is_copied =
+        properties::is_read_from_files(name) && secret::mask_plan(&with_value) == with_value;
+    if is_copied {
+        with_value
+    } else {
+        format!("{line} = \"{name}\"\n")
+    }
 }

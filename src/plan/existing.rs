@@ -1,7 +1,8 @@
 //! Adapts a plan to an existing cluster. Pure.
 //!
-//! The cluster's description and the run's prefix are added to the plan's text, so a stored run is read exactly as it ran. The rest of the
-//! text stays as it was written: [`prefix_topics`] renames the topics whenever it is parsed.
+//! The cluster's description and the run's prefix are added to the plan's text, so a stored run is
+//! read exactly as it ran. The rest of the text stays as it was written: [`prefix_topics`] renames
+//! the topics whenever it is parsed.
 
 use toml::de::{DeTable, DeValue};
 use toml_edit::DocumentMut;
@@ -38,38 +39,88 @@ impl Additions {
         this
     }
 
-    /// The text with the additions. An `[existing]` table that it already has is dropped, since a plan must not choose its prefix.
+    /// The text with the additions. An `[existing]` table that it already has is dropped, since a
+    /// plan must not choose its prefix.
     pub(crate) fn apply(&self, text: &str) -> String {
-        let [compose, pods, nodes] = [self.compose.is_some(), self.pods.is_some(), self.nodes.is_some()];
-        let replaced = [("existing", true), ("compose", compose || pods), ("node", nodes || pods), ("pods", compose || pods || nodes)];
+        let [compose, pods, nodes] = [
+            self.compose.is_some(),
+            self.pods.is_some(),
+            self.nodes.is_some(),
+        ];
+        let replaced = [
+            ("existing", true),
+            ("compose", compose || pods),
+            ("node", nodes || pods),
+            ("pods", compose || pods || nodes),
+        ];
         // Syntax errors are reported when the result is parsed.
         let mut document: DocumentMut = text.parse().unwrap_or_default();
-        let removed = replaced.iter().filter(|(key, is_replaced)| *is_replaced && document.remove(key).is_some()).count();
-        let mut text = if removed > 0 { document.to_string() } else { text.to_owned() };
+        let removed = replaced
+            .iter()
+            .filter(|(key, is_replaced)| *is_replaced && document.remove(key).is_some())
+            .count();
+        let mut text = if removed > 0 {
+            document.to_string()
+        } else {
+            text.to_owned()
+        };
         text.extend(self.nodes.iter().map(|nodes| format!("\n\n{nodes}\n")));
-        text.extend(self.compose.iter().map(|project| format!("\n\n[compose]\nproject = {}\n", toml::Value::from(project.as_str()))));
-        if let Some(PodSelector { selector, namespace }) = &self.pods {
-            text += &format!("\n\n[pods]\nselector = {}\n", toml::Value::from(selector.as_str()));
-            text.extend(namespace.iter().map(|namespace| format!("namespace = {}\n", toml::Value::from(namespace.as_str()))));
+        text.extend(self.compose.iter().map(|project| {
+            format!(
+                "\n\n[compose]\nproject = {}\n",
+                toml::Value::from(project.as_str())
+            )
+        }));
+        if let Some(PodSelector {
+            selector,
+            namespace,
+        }) = &self.pods
+        {
+            text += &format!(
+                "\n\n[pods]\nselector = {}\n",
+                toml::Value::from(selector.as_str())
+            );
+            text.extend(namespace.iter().map(|namespace| {
+                format!("namespace = {}\n", toml::Value::from(namespace.as_str()))
+            }));
         }
-        let ids = |ids: &[BrokerId]| toml::Value::from(ids.iter().map(|id| id.0).collect::<Vec<_>>());
-        let ExistingSpec { cluster_id, brokers, controllers, options, .. } = &self.cluster;
+        let ids =
+            |ids: &[BrokerId]| toml::Value::from(ids.iter().map(|id| id.0).collect::<Vec<_>>());
+        let ExistingSpec {
+            cluster_id,
+            brokers,
+            controllers,
+            options,
+            ..
+        } = &self.cluster;
         let values = [
             ("cluster-id", cluster_id.as_str().into()),
             ("brokers", ids(brokers)),
             ("controllers", ids(controllers)),
-            ("config", crate::model::cluster::stored::encode(&self.config).into()),
+            (
+                "config",
+                crate::model::cluster::stored::encode(&self.config).into(),
+            ),
             ("options", options.clone().into()),
         ];
-        text + "\n" + HEADER + &values.map(|(key, value): (&str, toml::Value)| format!("{key} = {value}\n")).concat()
+        text + "\n"
+            + HEADER
+            + &values
+                .map(|(key, value): (&str, toml::Value)| format!("{key} = {value}\n"))
+                .concat()
     }
 }
 
-/// The text of a `--node-map` file, ready to be appended to a plan. It is checked alone, so that problems refer to its own lines.
+/// The text of a `--node-map` file, ready to be appended to a plan. It is checked alone, so that
+/// problems refer to its own lines.
 pub(crate) fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
     let text = super::suite::only_tables(path, text, "--node-map", &["node"])?;
     let problems = super::check::of_node_tables(super::syntax::parse(&text).tree.get_ref());
-    if problems.is_empty() { Ok(text) } else { Err(Problems::new(path, &text, problems)) }
+    if problems.is_empty() {
+        Ok(text)
+    } else {
+        Err(Problems::new(path, &text, problems))
+    }
 }
 
 /// The plan of one run. It keeps the digest of `plan`, so that runs of one plan count as repeats.
@@ -92,10 +143,15 @@ pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Pro
 /// Puts `existing.prefix` or `namespace` before every topic name that the grammar knows.
 pub(super) fn prefix_topics(root: &mut DeTable<'_>) {
     let prefix = match root.get("existing") {
-        Some(existing) => existing.get_ref().as_table().and_then(|table| table.get("prefix")),
+        Some(existing) => existing
+            .get_ref()
+            .as_table()
+            .and_then(|table| table.get("prefix")),
         None => root.get("namespace"),
     };
-    let prefix = prefix.and_then(|prefix| prefix.get_ref().as_str()).map(str::to_owned);
+    let prefix = prefix
+        .and_then(|prefix| prefix.get_ref().as_str())
+        .map(str::to_owned);
     if let Some(prefix) = &prefix {
         in_table(root, &PLAN, prefix);
     }
@@ -111,7 +167,9 @@ fn in_table(table: &mut DeTable<'_>, grammar: &Table, prefix: &str) {
 
 fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
     match (kind, value) {
-        (Kind::Table(grammar) | Kind::Tables(grammar), DeValue::Table(table)) => in_table(table, grammar, prefix),
+        (Kind::Table(grammar) | Kind::Tables(grammar), DeValue::Table(table)) => {
+            in_table(table, grammar, prefix)
+        }
         (Kind::Tables(_), DeValue::Array(items)) => {
             for item in items.iter_mut() {
                 in_value(item.get_mut(), kind, prefix);
@@ -127,10 +185,24 @@ fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
                 in_value(item.get_mut(), &TOPIC_NAME, prefix);
             }
         }
-        (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => name.to_mut().insert_str(0, prefix),
-        (Kind::Target | Kind::Sender | Kind::Text { pattern: CONDITION_PATTERN, .. }, DeValue::String(text)) => {
-            // Prefixes every role of the form NAME(TOPIC/PARTITION), except a transaction coordinator, which names a group.
-            if let Some(length) = words::call(text).filter(|_| Coordinator::parse(text).is_none()).map(|(role, ..)| role.len()) {
+        (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => {
+            name.to_mut().insert_str(0, prefix)
+        }
+        (
+            Kind::Target
+            | Kind::Sender
+            | Kind::Text {
+                pattern: CONDITION_PATTERN,
+                ..
+            },
+            DeValue::String(text),
+        ) => {
+            // Prefixes every role of the form NAME(TOPIC/PARTITION), except a transaction
+            // coordinator, which names a group.
+            if let Some(length) = words::call(text)
+                .filter(|_| Coordinator::parse(text).is_none())
+                .map(|(role, ..)| role.len())
+            {
                 text.to_mut().insert_str(length + 1, prefix);
             }
         }

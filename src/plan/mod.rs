@@ -90,7 +90,8 @@ impl PlanError {
     }
 }
 
-/// Reads and checks a plan file. Before its text is hashed, secrets in comments are masked and each `config-file` is copied in.
+/// Reads and checks a plan file. Before its text is hashed, secrets in comments are masked and each
+/// `config-file` is copied in.
 pub fn read_file(path: &Path) -> Result<Parsed, PlanError> {
     Ok(read(&path.display().to_string(), &text_of(path)?)?)
 }
@@ -100,22 +101,35 @@ pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
     Ok(config_files::embed(path, &own_text_of(path)?)?)
 }
 
-/// The text of a plan file, without the secrets in its comments; or, if there is no such file, of the built-in plan of that name.
+/// The text of a plan file, without the secrets in its comments; or, if there is no such file, of
+/// the built-in plan of that name.
 pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
     if let Some(text) = path.to_str().and_then(built_in::text)
         && !path.is_file()
     {
         return Ok(text.to_owned());
     }
-    let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
-    let with_hint = |error: io::Error| match path.file_stem().and_then(|stem| built_in::nearest_to(stem.to_str()?)) {
-        Some(name) => io::Error::new(error.kind(), format!("{error}; did you mean the built-in plan `{name}`?")),
+    let unreadable = |source| PlanError::Unreadable {
+        path: path.to_owned(),
+        source,
+    };
+    let with_hint = |error: io::Error| match path
+        .file_stem()
+        .and_then(|stem| built_in::nearest_to(stem.to_str()?))
+    {
+        Some(name) => io::Error::new(
+            error.kind(),
+            format!("{error}; did you mean the built-in plan `{name}`?"),
+        ),
         None => error,
     };
-    std::fs::metadata(path).map_err(with_hint).map_err(unreadable)?;
+    std::fs::metadata(path)
+        .map_err(with_hint)
+        .map_err(unreadable)?;
     let bytes = read_bytes(path).map_err(unreadable)?;
     // A comparison resumes by the hash of this text, so it keeps its byte order mark.
-    let text = String::from_utf8(bytes).map_err(|_| unreadable(io::Error::other("it is not valid UTF-8; save it as UTF-8")))?;
+    let text = String::from_utf8(bytes)
+        .map_err(|_| unreadable(io::Error::other("it is not valid UTF-8; save it as UTF-8")))?;
     Ok(secret::mask_comments(&text))
 }
 
@@ -128,12 +142,15 @@ fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let file = std::fs::File::open(path)?;
     let bytes = file.metadata()?.len();
     if bytes > PLAN_BYTES_MAX {
-        return Err(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}")));
+        return Err(io::Error::other(format!(
+            "the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"
+        )));
     }
     files::read_up_to(file, PLAN_BYTES_MAX)
 }
 
-/// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order of the text.
+/// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order
+/// of the text.
 pub fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     let mut syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
@@ -144,7 +161,11 @@ pub fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     let problems = Collector::default();
     let start = 0..text.find('\n').unwrap_or(text.len());
     let root = Fields::new(&sections::PLAN, syntax.tree.get_ref(), start, &problems);
-    let source = PlanSource { path: path.to_owned(), text: text.to_owned(), sha256: sha256(text) };
+    let source = PlanSource {
+        path: path.to_owned(),
+        text: text.to_owned(),
+        sha256: sha256(text),
+    };
     let plan = check::check(&root, source);
     let mut found = problems.into_sorted();
     if !syntax.problems.is_empty() {
@@ -152,10 +173,16 @@ pub fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
         found.extend(syntax.problems);
         found.order_by_key(|problem| problem.span.start);
     }
-    if found.iter().any(|problem| problem.severity == Severity::Error) {
+    if found
+        .iter()
+        .any(|problem| problem.severity == Severity::Error)
+    {
         return invalid(found);
     }
-    Ok(Parsed { plan, warnings: Problems::new(path, text, found) })
+    Ok(Parsed {
+        plan,
+        warnings: Problems::new(path, text, found),
+    })
 }
 
 fn sha256(text: &str) -> String {
@@ -175,5 +202,6 @@ pub(crate) fn check_kafka_version(text: &str) -> Result<(), String> {
 /// # Errors
 /// A description of the expected format.
 pub(crate) fn check_host_port(text: &str) -> Result<HostPort, String> {
-    words::host_port(text).ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
+    words::host_port(text)
+        .ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
 }

@@ -7,8 +7,9 @@ use std::time::Duration;
 use crate::fault::operation::Timed;
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec, Expectation, FlowSpec, FlowsAndCommands,
-    GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
+    AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec,
+    Expectation, FlowSpec, FlowsAndCommands, GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec,
+    RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
 };
 
 /// Defaults are applied, and names are resolved. Lists are in the order of the file.
@@ -20,7 +21,8 @@ pub struct Scenario {
     pub cluster: ClusterConfig,
     /// Created before the load begins, with `count` expanded.
     pub topics: Vec<TopicSpec>,
-    /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor deletes them.
+    /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor
+    /// deletes them.
     pub(crate) existing_topics: BTreeSet<TopicName>,
     pub producers: Vec<ProducerSpec>,
     pub requesters: Vec<RequesterGroup>,
@@ -57,13 +59,20 @@ pub struct Scenario {
 impl Scenario {
     /// The base directory of its relative paths.
     pub(crate) fn directory(&self) -> PathBuf {
-        self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
+        self.own_directory.clone().unwrap_or_else(|| {
+            Path::new(&self.source.path)
+                .parent()
+                .unwrap_or(Path::new(""))
+                .to_owned()
+        })
     }
 
-    /// The size of a producer group's values. `None` if it varies, or if they come from a template or a file.
+    /// The size of a producer group's values. `None` if it varies, or if they come from a template
+    /// or a file.
     pub(crate) fn value_bytes(&self, group: &str) -> Option<usize> {
         let spec = self.producer(group)?;
-        (spec.profile.max_size_bytes.is_none() && spec.content.is_none()).then_some(spec.record.size_bytes)
+        (spec.profile.max_size_bytes.is_none() && spec.content.is_none())
+            .then_some(spec.record.size_bytes)
     }
 
     pub(crate) fn producer(&self, group: &str) -> Option<&ProducerSpec> {
@@ -76,12 +85,16 @@ impl Scenario {
 
     /// The producer groups that send a template or a file.
     pub(crate) fn contents(&self) -> impl Iterator<Item = (&ProducerSpec, &ContentSpec)> {
-        self.producers.iter().filter_map(|group| Some((group, group.content.as_ref()?)))
+        self.producers
+            .iter()
+            .filter_map(|group| Some((group, group.content.as_ref()?)))
     }
 
     /// The producer groups with transactions.
     pub(crate) fn transactions(&self) -> impl Iterator<Item = (&ProducerSpec, TransactionSpec)> {
-        self.producers.iter().filter_map(|group| Some((group, group.transaction?)))
+        self.producers
+            .iter()
+            .filter_map(|group| Some((group, group.transaction?)))
     }
 
     pub(crate) fn has_transactional_producers(&self) -> bool {
@@ -96,41 +109,76 @@ impl Scenario {
         !self.producers.is_empty() || !self.apps.is_empty()
     }
 
-    /// Whether it measures a cluster in one state: it has no application, and its steps only set limits that stay in force.
+    /// Whether it measures a cluster in one state: it has no application, and its steps only set
+    /// limits that stay in force.
     pub(crate) fn is_load_test(&self) -> bool {
-        self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| step.operation.sets_limit())
+        self.apps.is_empty()
+            && self.watch.is_none()
+            && self.steps.iter().all(|step| step.operation.sets_limit())
     }
 
     /// The first existing topic that a producer writes to.
     pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
-        self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))
+        self.producers
+            .iter()
+            .flat_map(|group| &group.topics)
+            .find(|topic| self.existing_topics.contains(*topic))
     }
 
-    /// The existing topics that programs reach by their own names. A topic of the run with the same name comes first.
+    /// The existing topics that programs reach by their own names. A topic of the run with the same
+    /// name comes first.
     pub(crate) fn existing_topics_of_programs(&self) -> BTreeSet<TopicName> {
-        self.existing_topics.iter().filter(|topic| !self.has_own_topic(topic.as_str())).cloned().collect()
+        self.existing_topics
+            .iter()
+            .filter(|topic| !self.has_own_topic(topic.as_str()))
+            .cloned()
+            .collect()
     }
 
     /// Whether a `[[topic]]` or a flow has this name, before the prefix is added.
     pub(crate) fn has_own_topic(&self, name: &str) -> bool {
         let qualified = TopicName::from(format!("{}{name}", self.prefix()).as_str());
-        let is_end = |flow: &FlowSpec| [flow.from.topic(), flow.to.topic(), flow.dead_letter.as_ref()].contains(&Some(&qualified));
-        self.topics.iter().any(|topic| topic.name == qualified) || self.effects.flows.iter().any(is_end)
+        let is_end = |flow: &FlowSpec| {
+            [
+                flow.from.topic(),
+                flow.to.topic(),
+                flow.dead_letter.as_ref(),
+            ]
+            .contains(&Some(&qualified))
+        };
+        self.topics.iter().any(|topic| topic.name == qualified)
+            || self.effects.flows.iter().any(is_end)
     }
 
-    /// The first table that runs a program or changes a schema registry, other than the applications.
+    /// The first table that runs a program or changes a schema registry, other than the
+    /// applications.
     pub(crate) fn other_program(&self) -> Option<&str> {
-        let registering = self.contents().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
-        self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.name.as_str()))
+        let registering = self.contents().find(|(_, spec)| {
+            spec.registry()
+                .is_some_and(|registry| registry.may_register)
+        });
+        self.effects
+            .programs()
+            .map(|(name, _)| name)
+            .next()
+            .or(registering.map(|(group, _)| group.name.as_str()))
     }
 
-    /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
+    /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the
+    /// cluster to itself.
     pub(crate) fn prefix(&self) -> String {
-        self.existing.as_ref().map(|existing| existing.prefix.clone()).or_else(|| self.namespace.clone()).unwrap_or_default()
+        self.existing
+            .as_ref()
+            .map(|existing| existing.prefix.clone())
+            .or_else(|| self.namespace.clone())
+            .unwrap_or_default()
     }
 
     /// Whether the plan can run only with `--bootstrap`.
     pub(crate) fn needs_existing_cluster(&self) -> bool {
-        self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty() || !self.existing_topics.is_empty()
+        self.existing.is_some()
+            || self.watch.is_some()
+            || !self.node_map.is_empty()
+            || !self.existing_topics.is_empty()
     }
 }

@@ -1,13 +1,18 @@
-//! Generates the JSON Schema of plans, `plans/plan.schema.json`, from the grammar, for `chaos plan schema`.
+//! Generates the JSON Schema of plans, `plans/plan.schema.json`, from the grammar, for
+//! `chaos plan schema`.
 //!
-//! It covers names, types, bounds and mutually exclusive keys. Cross-references, such as whether a topic exists, need `chaos plan check`.
+//! It covers names, types, bounds and mutually exclusive keys. Cross-references, such as whether a
+//! topic exists, need `chaos plan check`.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
 use super::sections::PLAN;
-use crate::grammar::{CPU_CORES, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN, Table};
+use crate::grammar::{
+    CPU_CORES, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN,
+    Table,
+};
 use crate::model::{MetricId, Window};
 use crate::ordering::CollectTree;
 use crate::properties::SET_FOR_CLIENTS;
@@ -33,8 +38,17 @@ pub(crate) fn text() -> String {
 }
 
 fn table(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
-    let properties: Map<String, Value> = grammar.keys.iter().map(|key| (key.name.to_owned(), property(key, definitions))).collect();
-    let required: Vec<&str> = grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).map(|key| key.name).collect();
+    let properties: Map<String, Value> = grammar
+        .keys
+        .iter()
+        .map(|key| (key.name.to_owned(), property(key, definitions)))
+        .collect();
+    let required: Vec<&str> = grammar
+        .keys
+        .iter()
+        .filter(|key| matches!(key.presence, Presence::Required))
+        .map(|key| key.name)
+        .collect();
     let mut schema = json!({
         "type": "object",
         "description": grammar.about,
@@ -44,7 +58,11 @@ fn table(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
     if !required.is_empty() {
         schema["required"] = json!(required);
     }
-    let choices: Vec<Value> = grammar.choices.iter().map(|choice| one_of(choice.keys, choice.required)).collect();
+    let choices: Vec<Value> = grammar
+        .choices
+        .iter()
+        .map(|choice| one_of(choice.keys, choice.required))
+        .collect();
     if !choices.is_empty() {
         schema["allOf"] = Value::Array(choices);
     }
@@ -54,7 +72,9 @@ fn table(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
 /// Exactly one of the keys if `required`, otherwise not all of them together.
 fn one_of(keys: &[&str], required: bool) -> Value {
     if required {
-        return json!({ "oneOf": keys.iter().map(|key| json!({ "required": [key] })).collect::<Vec<_>>() });
+        return json!(
+            { "oneOf": keys.iter().map(|key| json!({ "required": [key] })).collect::<Vec<_>>() }
+        );
     }
     json!({ "not": { "required": keys } })
 }
@@ -78,35 +98,113 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::Integer { min, max } => json!({ "type": "integer", "minimum": min, "maximum": max }),
         Kind::Duration => json!({ "type": "string", "pattern": DURATION_PATTERN }),
         Kind::Size { .. } => json!({ "type": "string", "pattern": SIZE_PATTERN }),
-        Kind::SizeOrNone { .. } => json!({ "anyOf": [{ "const": "none" }, { "type": "string", "pattern": SIZE_PATTERN }] }),
+        Kind::SizeOrNone { .. } => {
+            json!({ "anyOf": [{ "const": "none" }, { "type": "string", "pattern": SIZE_PATTERN }] })
+        }
         Kind::Ratio => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
         Kind::CpusOrNone => {
-            json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": CPU_CORES[0], "maximum": CPU_CORES[1] }] })
+            json!(
+                {
+                    "anyOf": [
+                        { "const": "none" },
+                        { "type": "number", "minimum": CPU_CORES[0], "maximum": CPU_CORES[1] }
+                    ]
+                }
+            )
         }
         Kind::Choice { words } => json!({ "enum": words }),
-        Kind::Metric => json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
-        Kind::Window => {
-            let actions = KINDS.iter().map(|definition| definition.kind()).filter(|kind| kind.effect != Effect::Wait).map(|kind| kind.name);
-            let words: Vec<&str> = Window::NAMES.into_iter().chain(actions).collect();
-            json!({ "anyOf": [{ "enum": words }, { "type": "string", "pattern": "^step [1-9][0-9]*$" }] })
+        Kind::Metric => {
+            json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() })
         }
-        Kind::Target => json!({ "anyOf": [{ "type": "integer", "minimum": 1 }, { "type": "string", "pattern": ROLE_PATTERN }] }),
-        Kind::Sender => json!({ "anyOf": [{ "type": "integer", "minimum": 1 }, { "type": "string", "pattern": SENDER_PATTERN }] }),
+        Kind::Window => {
+            let actions = KINDS
+                .iter()
+                .map(|definition| definition.kind())
+                .filter(|kind| kind.effect != Effect::Wait)
+                .map(|kind| kind.name);
+            let words: Vec<&str> = Window::NAMES.into_iter().chain(actions).collect();
+            json!(
+                {
+                    "anyOf": [
+                        { "enum": words }, { "type": "string", "pattern": "^step [1-9][0-9]*$" }
+                    ]
+                }
+            )
+        }
+        Kind::Target => {
+            json!(
+                {
+                    "anyOf": [
+                        { "type": "integer", "minimum": 1 },
+                        { "type": "string", "pattern": ROLE_PATTERN }
+                    ]
+                }
+            )
+        }
+        Kind::Sender => {
+            json!(
+                {
+                    "anyOf": [
+                        { "type": "integer", "minimum": 1 },
+                        { "type": "string", "pattern": SENDER_PATTERN }
+                    ]
+                }
+            )
+        }
         Kind::Brokers => {
-            json!({ "anyOf": [{ "const": "all" }, { "type": "array", "minItems": 1, "items": { "type": "integer", "minimum": 1 } }] })
+            json!(
+                {
+                    "anyOf": [
+                        { "const": "all" },
+                        {
+                            "type": "array",
+                            "minItems": 1,
+                            "items": { "type": "integer", "minimum": 1 }
+                        }
+                    ]
+                }
+            )
         }
         Kind::TopicList => {
-            json!({ "anyOf": [{ "enum": ["all", "none"] }, { "type": "array", "minItems": 1, "items": { "type": "string", "pattern": NAME_PATTERN } }] })
+            json!(
+                {
+                    "anyOf": [
+                        { "enum": ["all", "none"] },
+                        {
+                            "type": "array",
+                            "minItems": 1,
+                            "items": { "type": "string", "pattern": NAME_PATTERN }
+                        }
+                    ]
+                }
+            )
         }
-        Kind::PartitionOrAll => json!({ "anyOf": [{ "const": "all" }, { "type": "integer", "minimum": 0, "maximum": PARTITION_MAX }] }),
+        Kind::PartitionOrAll => {
+            json!(
+                {
+                    "anyOf": [
+                        { "const": "all" },
+                        { "type": "integer", "minimum": 0, "maximum": PARTITION_MAX }
+                    ]
+                }
+            )
+        }
         Kind::Replicas => {
-            let brokers = json!({ "type": "array", "minItems": 1, "items": { "type": "integer", "minimum": 1 } });
+            let brokers = json!(
+                { "type": "array", "minItems": 1, "items": { "type": "integer", "minimum": 1 } }
+            );
             json!({ "anyOf": [brokers, { "type": "array", "minItems": 1, "items": brokers }] })
         }
-        Kind::List(item) => json!({ "type": "array", "minItems": 1, "items": value(item, definitions) }),
+        Kind::List(item) => {
+            json!({ "type": "array", "minItems": 1, "items": value(item, definitions) })
+        }
         Kind::Table(grammar) => reference(grammar, definitions),
-        Kind::Tables(grammar) => json!({ "type": "array", "minItems": 1, "items": reference(grammar, definitions) }),
-        Kind::Config { producer: false } => json!({ "type": "object", "additionalProperties": property_value() }),
+        Kind::Tables(grammar) => {
+            json!({ "type": "array", "minItems": 1, "items": reference(grammar, definitions) })
+        }
+        Kind::Config { producer: false } => {
+            json!({ "type": "object", "additionalProperties": property_value() })
+        }
         Kind::Config { producer: true } => producer_properties(),
     }
 }
@@ -116,7 +214,8 @@ fn property_value() -> Value {
     json!({ "type": ["string", "number", "boolean", "object"] })
 }
 
-/// A `$ref` to a table. The definition is registered before it is built, because `repeat` and steps are mutually recursive.
+/// A `$ref` to a table. The definition is registered before it is built, because `repeat` and steps
+/// are mutually recursive.
 fn reference(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
     if !definitions.contains_key(grammar.id) {
         definitions.insert(grammar.id.to_owned(), Value::Null);
@@ -132,19 +231,45 @@ fn producer_properties() -> Value {
         let mut schema = property_value();
         match setting.support {
             Support::Honoured => {}
-            Support::NotYet { .. } => schema["description"] = json!("Accepted, but ignored by the native producer."),
+            Support::NotYet { .. } => {
+                schema["description"] = json!("Accepted, but ignored by the native producer.")
+            }
             Support::Refused(_) | Support::Unknown => continue,
         }
         properties.insert(setting.name.to_owned(), schema);
     }
-    let others = librdkafka_names::all().chain(SET_FOR_CLIENTS.iter().flat_map(|(names, _)| names.iter().copied()));
+    let others = librdkafka_names::all().chain(
+        SET_FOR_CLIENTS
+            .iter()
+            .flat_map(|(names, _)| names.iter().copied()),
+    );
     let others: BTreeSet<&str> = others.collect_tree();
-    let heads = properties.keys().map(String::as_str).chain(others.iter().copied()).filter_map(|name| Some(name.split_once('.')?.0));
-    let alternatives = |names: &BTreeSet<&str>| format!("^({})$", Vec::from_iter(names.iter().copied()).join("|").replace('.', "\\."));
+    let heads = properties
+        .keys()
+        .map(String::as_str)
+        .chain(others.iter().copied())
+        .filter_map(|name| Some(name.split_once('.')?.0));
+    let alternatives = |names: &BTreeSet<&str>| {
+        format!(
+            "^({})$",
+            Vec::from_iter(names.iter().copied())
+                .join("|")
+                .replace('.', "\\.")
+        )
+    };
     let heads = alternatives(&heads.filter(|head| !others.contains(head)).collect_tree());
     let others = alternatives(&others);
-    let patterns = json!({ heads: { "type": "object" }, others: property_value(), "^[A-Z0-9_]+$": property_value() });
-    json!({ "type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": false })
+    let patterns = json!(
+        { heads: { "type": "object" }, others: property_value(), "^[A-Z0-9_]+$": property_value() }
+    );
+    json!(
+        {
+            "type": "object",
+            "properties": properties,
+            "patternProperties": patterns,
+            "additionalProperties": false
+        }
+    )
 }
 
 #[cfg(test)]
@@ -155,8 +280,24 @@ mod tests {
     fn every_table_is_defined_once_and_closed() {
         let schema = schema();
         let definitions = schema["$defs"].as_object().unwrap();
-        for id in ["cluster", "topic", "producers", "closed", "phases", "step", "kill", "rolling", "repeat", "wait", "expect"] {
-            assert_eq!(definitions[id]["additionalProperties"], json!(false), "{id}");
+        for id in [
+            "cluster",
+            "topic",
+            "producers",
+            "closed",
+            "phases",
+            "step",
+            "kill",
+            "rolling",
+            "repeat",
+            "wait",
+            "expect",
+        ] {
+            assert_eq!(
+                definitions[id]["additionalProperties"],
+                json!(false),
+                "{id}"
+            );
         }
         assert_eq!(schema["required"], json!(["name"]));
     }

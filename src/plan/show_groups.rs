@@ -7,17 +7,40 @@ use crate::clock::millis;
 use crate::model::describe::join;
 use crate::model::secret::{describe_node_command, mask_command, mask_properties};
 use crate::model::units::show_duration;
-use crate::model::{AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
+use crate::model::{
+    AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap,
+    TransactionSpec,
+};
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
-    let GroupSpec { name, count, engine, commit, .. } = group;
-    let topics = if group.topics.len() > 4 { format!("{} topics", group.topics.len()) } else { join(&group.topics) };
-    let output = group.output.as_ref().map_or_else(String::new, |topic| format!(", writes to {topic}"));
+    let GroupSpec {
+        name,
+        count,
+        engine,
+        commit,
+        ..
+    } = group;
+    let topics = if group.topics.len() > 4 {
+        format!("{} topics", group.topics.len())
+    } else {
+        join(&group.topics)
+    };
+    let output = group
+        .output
+        .as_ref()
+        .map_or_else(String::new, |topic| format!(", writes to {topic}"));
     let process = show_duration(group.process);
     let on_assign = show_duration(group.on_assign);
     let mut lines = vec![
-        format!("{name}: {count} {} member{}, reads {topics}{output}", engine.name(), if *count == 1 { "" } else { "s" }),
-        format!("  {process} per record, {on_assign} per assignment, commit {}", commit.name()),
+        format!(
+            "{name}: {count} {} member{}, reads {topics}{output}",
+            engine.name(),
+            if *count == 1 { "" } else { "s" }
+        ),
+        format!(
+            "  {process} per record, {on_assign} per assignment, commit {}",
+            commit.name()
+        ),
     ];
     lines.extend(group.bootstrap.as_deref().map(bootstrap));
     lines.extend(group.transaction.as_ref().map(transaction));
@@ -30,7 +53,12 @@ pub(super) fn bootstrap(list: &[BootstrapServer]) -> String {
 }
 
 pub(super) fn transaction(spec: &TransactionSpec) -> String {
-    format!("  transactions of {}, abort ratio {}, timeout {}", show_duration(spec.duration), spec.abort_ratio, show_duration(spec.timeout))
+    format!(
+        "  transactions of {}, abort ratio {}, timeout {}",
+        show_duration(spec.duration),
+        spec.abort_ratio,
+        show_duration(spec.timeout)
+    )
 }
 
 pub(super) fn json(group: &GroupSpec) -> Value {
@@ -50,34 +78,74 @@ pub(super) fn json(group: &GroupSpec) -> Value {
 }
 
 pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
-    json!({ "duration_ms": millis(spec.duration), "abort_ratio": spec.abort_ratio, "timeout_ms": millis(spec.timeout) })
+    json!(
+        {
+            "duration_ms": millis(spec.duration),
+            "abort_ratio": spec.abort_ratio,
+            "timeout_ms": millis(spec.timeout)
+        }
+    )
 }
 
 /// Arguments are quoted and escaped, since this is what a user reviews before `--allow-exec`.
 pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
-    let mut lines = vec![format!("{}: {} instance{}", app.name, app.count, if app.count == 1 { "" } else { "s" })];
+    let mut lines = vec![format!(
+        "{}: {} instance{}",
+        app.name,
+        app.count,
+        if app.count == 1 { "" } else { "s" }
+    )];
     lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
-    lines.extend(app.compose.as_ref().map(|of| format!("  service {} of {:?}, with {:?}", of.service, of.file, of.with)));
-    lines.extend(app.compose.iter().flat_map(compose_paths).map(|(key, paths)| format!("  {} {paths:?}", key.replace('_', "-"))));
+    lines.extend(app.compose.as_ref().map(|of| {
+        format!(
+            "  service {} of {:?}, with {:?}",
+            of.service, of.file, of.with
+        )
+    }));
+    lines.extend(
+        app.compose
+            .iter()
+            .flat_map(compose_paths)
+            .map(|(key, paths)| format!("  {} {paths:?}", key.replace('_', "-"))),
+    );
     lines.extend(super::show_effects::program("command", &app.program));
     if !app.existing_topics.is_empty() {
-        lines.push(format!("  existing topics {}", crate::digits::joined(&app.existing_topics, ", ")));
+        lines.push(format!(
+            "  existing topics {}",
+            crate::digits::joined(&app.existing_topics, ", ")
+        ));
     }
-    lines.extend(app.listen.map(|port| format!("  bootstrap server on port {port}")));
     lines.extend(
-        app.security.as_ref().map(|security| format!("  {} to its proxy, which authenticates to the cluster", security.protocol())),
+        app.listen
+            .map(|port| format!("  bootstrap server on port {port}")),
     );
+    lines.extend(app.security.as_ref().map(|security| {
+        format!(
+            "  {} to its proxy, which authenticates to the cluster",
+            security.protocol()
+        )
+    }));
     lines
 }
 
 /// The lists of paths that the plan gives.
 fn compose_paths(of: &ComposeService) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
-    let mounts = [("private_mounts", &of.private_mounts), ("shared_mounts", &of.shared_mounts)];
-    of.overrides.iter().map(|paths| ("overrides", paths)).chain(mounts.into_iter().filter(|(_, paths)| !paths.is_empty()))
+    let mounts = [
+        ("private_mounts", &of.private_mounts),
+        ("shared_mounts", &of.shared_mounts),
+    ];
+    of.overrides
+        .iter()
+        .map(|paths| ("overrides", paths))
+        .chain(mounts.into_iter().filter(|(_, paths)| !paths.is_empty()))
 }
 
 pub(crate) fn rule_text(rule: &crate::model::RuleSpec) -> String {
-    let after = rule.after.as_ref().map(|earlier| format!(" after {earlier},")).unwrap_or_default();
+    let after = rule
+        .after
+        .as_ref()
+        .map(|earlier| format!(" after {earlier},"))
+        .unwrap_or_default();
     format!("{} ({}):{after} {}", rule.name, rule.app, rule.fault)
 }
 
@@ -104,7 +172,10 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         ("compose", json!(compose)),
         ("directory", json!(app.program.directory)),
         ("listen", json!(app.listen)),
-        ("security", json!(app.security.as_ref().map(AppSecurity::protocol))),
+        (
+            "security",
+            json!(app.security.as_ref().map(AppSecurity::protocol)),
+        ),
     ] {
         if !entry.is_null() {
             value[key] = entry;
@@ -115,18 +186,37 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
 
 /// How faults reach the nodes of an existing cluster: a line for each container or command.
 pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
-    let mut lines = Vec::from_iter(map.compose.iter().map(|project| format!("the containers of the Compose project {project}")));
-    lines.extend(map.pods.iter().map(|pods| format!("the pods that match {}", pods.selector)));
+    let mut lines = Vec::from_iter(
+        map.compose
+            .iter()
+            .map(|project| format!("the containers of the Compose project {project}")),
+    );
+    lines.extend(
+        map.pods
+            .iter()
+            .map(|pods| format!("the pods that match {}", pods.selector)),
+    );
     for (node, control) in &map.nodes {
         match control {
-            NodeControl::Container(name) | NodeControl::Pod(name) => lines.push(format!("node {node}: the container {name}")),
-            NodeControl::Commands { commands, shell, .. } => {
+            NodeControl::Container(name) | NodeControl::Pod(name) => {
+                lines.push(format!("node {node}: the container {name}"))
+            }
+            NodeControl::Commands {
+                commands, shell, ..
+            } => {
                 if !shell.is_empty() {
-                    lines.push(format!("node {node}, shell: {}", describe_node_command(shell)));
+                    lines.push(format!(
+                        "node {node}, shell: {}",
+                        describe_node_command(shell)
+                    ));
                 }
-                lines.extend(
-                    commands.iter().map(|(action, words)| format!("node {node}, {}: {}", action.name(), describe_node_command(words))),
-                );
+                lines.extend(commands.iter().map(|(action, words)| {
+                    format!(
+                        "node {node}, {}: {}",
+                        action.name(),
+                        describe_node_command(words)
+                    )
+                }));
             }
         }
     }

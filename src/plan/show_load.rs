@@ -12,37 +12,74 @@ use crate::model::{ConsumerEngine, ConsumerSpec, LoadProfile, RatePeriod};
 
 pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
     let period = |RatePeriod { duration, from, to }: &RatePeriod| {
-        let level = if from == to { from.to_string() } else { format!("{from} to {to}") };
+        let level = if from == to {
+            from.to_string()
+        } else {
+            format!("{from} to {to}")
+        };
         format!("{level} for {}", show_duration(*duration))
     };
-    let schedule = profile.schedule.iter().map(period).reduce(|first, second| format!("{first}, {second}"));
+    let schedule = profile
+        .schedule
+        .iter()
+        .map(period)
+        .reduce(|first, second| format!("{first}, {second}"));
     let lines = [
-        profile.per_topic.map(|count| format!("{} for each topic", counted(count.get() as usize, "producer"))),
-        profile.max_size_bytes.map(|bytes| format!("value sizes vary up to {}", show_size(bytes as u64))),
-        profile.compression_ratio.map(|ratio| format!("batches compress to {ratio} of their size")),
-        profile.hot_key_ratio.map(|ratio| format!("{ratio} of the records have one key")),
+        profile.per_topic.map(|count| {
+            format!(
+                "{} for each topic",
+                counted(count.get() as usize, "producer")
+            )
+        }),
+        profile
+            .max_size_bytes
+            .map(|bytes| format!("value sizes vary up to {}", show_size(bytes as u64))),
+        profile
+            .compression_ratio
+            .map(|ratio| format!("batches compress to {ratio} of their size")),
+        profile
+            .hot_key_ratio
+            .map(|ratio| format!("{ratio} of the records have one key")),
         schedule.map(|periods| format!("the rate is multiplied by {periods}, repeatedly")),
-        profile.records.map(|records| format!("stops after {} records", grouped(records))),
+        profile
+            .records
+            .map(|records| format!("stops after {} records", grouped(records))),
     ];
-    lines.into_iter().flatten().map(|line| format!("  {line}")).collect()
+    lines
+        .into_iter()
+        .flatten()
+        .map(|line| format!("  {line}"))
+        .collect()
 }
 
 pub(super) fn options_text(consumer: &ConsumerSpec) -> String {
     let clauses = [
-        (consumer.engine != ConsumerEngine::Native).then(|| format!("engine {}", consumer.engine.name())),
+        (consumer.engine != ConsumerEngine::Native)
+            .then(|| format!("engine {}", consumer.engine.name())),
         (consumer.count > 1).then(|| format!("{} clients", consumer.count)),
         (consumer.fan_out > 1).then(|| format!("every record {} times", consumer.fan_out)),
-        consumer.backlog_records.filter(|records| *records > 0).map(|records| format!("after a backlog of {} records", grouped(records))),
+        consumer
+            .backlog_records
+            .filter(|records| *records > 0)
+            .map(|records| format!("after a backlog of {} records", grouped(records))),
         properties(&consumer.config),
     ];
-    clauses.into_iter().flatten().map(|clause| format!(", {clause}")).collect()
+    clauses
+        .into_iter()
+        .flatten()
+        .map(|clause| format!(", {clause}"))
+        .collect()
 }
 
 /// Adds to the entries of `producers` and `consumers` in the plan's JSON.
 pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
     for (at, group) in plan.producers.iter().enumerate() {
         let profile = &group.profile;
-        let period = |period: &RatePeriod| json!({ "for_ms": millis(period.duration), "level": period.from, "to": period.to });
+        let period = |period: &RatePeriod| {
+            json!(
+                { "for_ms": millis(period.duration), "level": period.from, "to": period.to }
+            )
+        };
         if *profile != LoadProfile::default() {
             value["producers"][at]["profile"] = json!({
                 "per_topic": profile.per_topic,

@@ -1,4 +1,5 @@
-//! The steps of `chaos suite`. Each has its fault's name as its `label`, by which the scorecard finds it.
+//! The steps of `chaos suite`. Each has its fault's name as its `label`, by which the scorecard
+//! finds it.
 
 use crate::model::AppSpec;
 use crate::model::suite::SuiteFault;
@@ -14,12 +15,14 @@ pub(super) struct Targets<'a> {
 
 const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
 
-/// Longer than the usual session of 45 s. If an application has not recovered by then, the remaining steps are dropped: restarting it
-/// again would hide that it hangs.
+/// Longer than the usual session of 45 s. If an application has not recovered by then, the
+/// remaining steps are dropped: restarting it again would hide that it hangs.
 const RECOVERED: &str = r#"wait = { for = "apps-recovered", within = "70s" }"#;
 
-/// For faults after which no step restarts an application. A hang stays visible there, so the other applications can go on.
-const RECOVERED_OR_HUNG: &str = r#"wait = { for = "apps-recovered", within = "70s", unmet = "continue" }"#;
+/// For faults after which no step restarts an application. A hang stays visible there, so the other
+/// applications can go on.
+const RECOVERED_OR_HUNG: &str =
+    r#"wait = { for = "apps-recovered", within = "70s", unmet = "continue" }"#;
 
 const REJECT_WRITES: &str = r#"fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS""#;
 
@@ -27,7 +30,8 @@ fn wait(seconds: u32) -> String {
     format!(r#"wait = {{ for = "{seconds}s" }}"#)
 }
 
-/// Follows `actions` with the applications' recovery. A stall has `seconds` to appear, and the last wait lets a backlog drain.
+/// Follows `actions` with the applications' recovery. A stall has `seconds` to appear, and the last
+/// wait lets a backlog drain.
 fn then_recover(mut actions: Vec<String>, seconds: u32) -> Vec<String> {
     actions.extend([wait(seconds), RECOVERED_OR_HUNG.to_owned(), wait(3)]);
     actions
@@ -38,21 +42,41 @@ fn only_if(usage: &str, any_of: &[&AppSpec], actions: &[String]) -> Vec<String> 
     if any_of.is_empty() {
         return Vec::new();
     }
-    let names = any_of.iter().map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ");
-    actions.iter().map(|action| format!("if = \"{usage}({names})\"\n{action}")).collect()
+    let names = any_of
+        .iter()
+        .map(|app| app.name.as_str())
+        .collect::<Vec<_>>()
+        .join(", ");
+    actions
+        .iter()
+        .map(|action| format!("if = \"{usage}({names})\"\n{action}"))
+        .collect()
 }
 
-/// Kills each service that writes while its writes are rejected. One that commits its input before its output is acknowledged loses records.
+/// Kills each service that writes while its writes are rejected. One that commits its input before
+/// its output is acknowledged loses records.
 fn kill_during_errors(services: &[&AppSpec]) -> Vec<String> {
     // The wait is longer than the usual interval of automatic commits, which is 5 s.
-    let mut actions = only_if("writes", services, &[format!("protocol = {{ {REJECT_WRITES} }}"), wait(7)]);
+    let mut actions = only_if(
+        "writes",
+        services,
+        &[format!("protocol = {{ {REJECT_WRITES} }}"), wait(7)],
+    );
     for app in services {
-        // The errors may have crashed it. A failed step would leave them in force until the end of the run.
-        let kill = format!(r#"restart = {{ member = "{}/0", how = "kill", down = "1s", unchanged = "continue" }}"#, app.name);
+        // The errors may have crashed it. A failed step would leave them in force until the end of
+        // the run.
+        let kill = format!(
+            r#"restart = {{ member = "{}/0", how = "kill", down = "1s", unchanged = "continue" }}"#,
+            app.name
+        );
         actions.extend(only_if("writes", &[app], &[kill]));
     }
     let accept_writes = r#"protocol = { fault = "none" }"#.to_owned();
-    actions.extend(only_if("writes", services, &[accept_writes, wait(6), RECOVERED.to_owned(), wait(4)]));
+    actions.extend(only_if(
+        "writes",
+        services,
+        &[accept_writes, wait(6), RECOVERED.to_owned(), wait(4)],
+    ));
     actions
 }
 
@@ -60,93 +84,195 @@ fn kill_during_errors(services: &[&AppSpec]) -> Vec<String> {
 pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
     let mut text = String::new();
     for SuiteFault { name, .. } in faults {
-        text.extend(actions(name, targets).iter().map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")));
+        text.extend(
+            actions(name, targets)
+                .iter()
+                .map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")),
+        );
     }
     text
 }
 
-fn actions(fault: &str, Targets { brokers: [first, second, third], topics, output, apps }: Targets<'_>) -> Vec<String> {
+fn actions(
+    fault: &str,
+    Targets {
+        brokers: [first, second, third],
+        topics,
+        output,
+        apps,
+    }: Targets<'_>,
+) -> Vec<String> {
     let then = |action: String, seconds| then_recover(vec![action], seconds);
     let restart = |broker: &str, how, down| {
-        then_recover(vec![format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#), ISR_FULL.to_owned()], 2)
+        then_recover(
+            vec![
+                format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#),
+                ISR_FULL.to_owned(),
+            ],
+            2,
+        )
     };
     // A job that is restarted would do its work again.
     let services = || apps.iter().filter(|app| app.count > 0 && !app.is_job);
     let started: Vec<&AppSpec> = apps.iter().filter(|app| app.count > 0).collect();
     let protocol = |name: &str, keys: &str| format!(r#"protocol = {{ fault = "{name}"{keys} }}"#);
-    let settled = |actions: Vec<String>| [actions, vec![wait(6), RECOVERED.to_owned(), wait(4)]].concat();
+    let settled =
+        |actions: Vec<String>| [actions, vec![wait(6), RECOVERED.to_owned(), wait(4)]].concat();
     // Naming each application makes the plan's check reject one to which the fault does not apply.
-    let for_each_app =
-        |keys: &str| Vec::from_iter(started.iter().map(|app| protocol(fault, &format!(r#", group = "{}"{keys}"#, app.name))));
+    let for_each_app = |keys: &str| {
+        Vec::from_iter(
+            started
+                .iter()
+                .map(|app| protocol(fault, &format!(r#", group = "{}"{keys}"#, app.name))),
+        )
+    };
     let secured = || started.iter().filter_map(|app| app.security.as_ref());
     let has_sasl = secured().any(|security| security.has_sasl);
-    let has_certificate = secured().any(|security| security.has_tls && security.certificate.is_empty());
+    let has_certificate =
+        secured().any(|security| security.has_tls && security.certificate.is_empty());
     match fault {
-        "slow-link" => then(format!(r#"link = {{ from = {third}, to = "all", delay = "300ms", for = "15s" }}"#), 5),
-        "narrow-link" => then(format!(r#"link = {{ from = {third}, to = "all", rate = "2 kB/s", for = "15s" }}"#), 5),
+        "slow-link" => then(
+            format!(r#"link = {{ from = {third}, to = "all", delay = "300ms", for = "15s" }}"#),
+            5,
+        ),
+        "narrow-link" => then(
+            format!(r#"link = {{ from = {third}, to = "all", rate = "2 kB/s", for = "15s" }}"#),
+            5,
+        ),
         "dns-failure" => settled(for_each_app(r#", for = "8s""#)),
         // A JVM still has the address that it has looked up after the last fault.
         "dns-dead-first" => settled([vec![wait(25)], for_each_app(r#", for = "10s""#)].concat()),
         "dns-move" => settled(for_each_app("")),
-        "dns-silent" => settled(Vec::from_iter(
-            started.iter().map(|app| protocol("dns-move", &format!(r#", group = "{}", dead = "silent""#, app.name))),
-        )),
+        "dns-silent" => settled(Vec::from_iter(started.iter().map(|app| {
+            protocol(
+                "dns-move",
+                &format!(r#", group = "{}", dead = "silent""#, app.name),
+            )
+        }))),
         "new-certificate" | "new-ca" if has_sasl && !has_certificate => Vec::new(),
         "new-password" | "auth-failure" if has_certificate && !has_sasl => Vec::new(),
         "new-certificate" => settled(for_each_app("")),
         "auth-failure" => settled(for_each_app(r#", for = "8s""#)),
         "token-expiry" => settled([for_each_app(""), vec![wait(60)]].concat()),
         "new-password" | "new-ca" => {
-            let members = Vec::from_iter(services().flat_map(|app| (0..app.count).map(|instance| format!("{}/{instance}", app.name))));
-            let restarts = members.iter().map(|member| format!(r#"restart = {{ member = "{member}", how = "stop", down = "0s" }}"#));
+            let members =
+                Vec::from_iter(services().flat_map(|app| {
+                    (0..app.count).map(|instance| format!("{}/{instance}", app.name))
+                }));
+            let restarts = members.iter().map(|member| {
+                format!(r#"restart = {{ member = "{member}", how = "stop", down = "0s" }}"#)
+            });
             let overlap = 15 * members.len().max(1) as u32;
-            settled([for_each_app(&format!(r#", overlap = "{overlap}s""#)), restarts.collect(), vec![wait(overlap)]].concat())
+            settled(
+                [
+                    for_each_app(&format!(r#", overlap = "{overlap}s""#)),
+                    restarts.collect(),
+                    vec![wait(overlap)],
+                ]
+                .concat(),
+            )
         }
         "restart" => restart(&first.to_string(), "stop", "5s"),
         "kill" => restart(&second.to_string(), "kill", "15s"),
         "pause" => {
-            let [pause, unpause] = ["pause", "unpause"].map(|action| format!("{action} = {{ broker = {third} }}"));
+            let [pause, unpause] =
+                ["pause", "unpause"].map(|action| format!("{action} = {{ broker = {third} }}"));
             then_recover(vec![pause, wait(15), unpause, ISR_FULL.to_owned()], 2)
         }
         "election" => {
             let elect = |topic: &String| {
-                format!(r#"elect-leaders = {{ topic = {}, election = "preferred", unchanged = "continue" }}"#, toml::Value::from(&**topic))
+                format!(
+                    r#"elect-leaders = {{ topic = {}, election = "preferred", unchanged = "continue" }}"#,
+                    toml::Value::from(&**topic)
+                )
             };
             then_recover(topics.iter().map(elect).collect(), 4)
         }
-        "black-hole" => then(format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#), 4),
-        "drop-ack" => then(r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(), 4),
-        "error" => then(format!(r#"protocol = {{ {REJECT_WRITES}, for = "5s" }}"#), 4),
+        "black-hole" => then(
+            format!(
+                r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#
+            ),
+            4,
+        ),
+        "drop-ack" => then(
+            r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(),
+            4,
+        ),
+        "error" => then(
+            format!(r#"protocol = {{ {REJECT_WRITES}, for = "5s" }}"#),
+            4,
+        ),
         "error-kill" => kill_during_errors(&Vec::from_iter(services())),
         "isolation" => {
-            // Long enough for a new leader even if the isolated node is the active controller, whose successor first waits a whole session.
-            let isolate = format!(r#"link = {{ from = "leader-of({output}/0)", to = "all", fault = "black-hole", for = "20s" }}"#);
+            // Long enough for a new leader even if the isolated node is the active controller,
+            // whose successor first waits a whole session.
+            let isolate = format!(
+                r#"link = {{ from = "leader-of({output}/0)", to = "all", fault = "black-hole", for = "20s" }}"#
+            );
             then_recover(vec![isolate, ISR_FULL.to_owned()], 2)
         }
         "addresses" => vec![r#"protocol = { fault = "new-addresses" }"#.to_owned()],
         "app-restart" | "app-kill" if services().next().is_some() => {
             let how = if fault == "app-kill" { "kill" } else { "stop" };
-            let restart = |app: &AppSpec| format!(r#"restart = {{ member = "{}/0", how = "{how}", down = "1s" }}"#, app.name);
-            services().map(restart).chain([wait(6), RECOVERED.to_owned(), wait(4)]).collect()
+            let restart = |app: &AppSpec| {
+                format!(
+                    r#"restart = {{ member = "{}/0", how = "{how}", down = "1s" }}"#,
+                    app.name
+                )
+            };
+            services()
+                .map(restart)
+                .chain([wait(6), RECOVERED.to_owned(), wait(4)])
+                .collect()
         }
         "app-scale" => {
             // A fixed port serves one instance.
             let services = || services().filter(|app| app.listen.is_none());
             let by = |more: u32| {
-                let scale = |app: &AppSpec| format!(r#"scale = {{ group = "{}", to = {} }}"#, app.name, app.count + more);
-                let settle = only_if("subscribes", &Vec::from_iter(services()), &[wait(8), RECOVERED.to_owned()]);
-                services().flat_map(|app| only_if("subscribes", &[app], &[scale(app)])).chain(settle).collect::<Vec<_>>()
+                let scale = |app: &AppSpec| {
+                    format!(
+                        r#"scale = {{ group = "{}", to = {} }}"#,
+                        app.name,
+                        app.count + more
+                    )
+                };
+                let settle = only_if(
+                    "subscribes",
+                    &Vec::from_iter(services()),
+                    &[wait(8), RECOVERED.to_owned()],
+                );
+                services()
+                    .flat_map(|app| only_if("subscribes", &[app], &[scale(app)]))
+                    .chain(settle)
+                    .collect::<Vec<_>>()
             };
             [by(1), by(0)].concat()
         }
         // Three kills reach the coordinator of every group.
-        "group-coord" if started.len() > 3 => {
-            only_if("uses-group", &started, &[first, second, third].map(|broker| restart(&broker.to_string(), "kill", "10s")).concat())
-        }
+        "group-coord" if started.len() > 3 => only_if(
+            "uses-group",
+            &started,
+            &[first, second, third]
+                .map(|broker| restart(&broker.to_string(), "kill", "10s"))
+                .concat(),
+        ),
         "group-coord" | "txn-coord" => {
-            let (usage, role) = if fault == "txn-coord" { ("uses-transactions", "transaction-") } else { ("uses-group", "") };
-            let kill =
-                |app: &&AppSpec| only_if(usage, &[app], &restart(&format!(r#""{role}coordinator-of({})""#, app.name), "kill", "10s"));
+            let (usage, role) = if fault == "txn-coord" {
+                ("uses-transactions", "transaction-")
+            } else {
+                ("uses-group", "")
+            };
+            let kill = |app: &&AppSpec| {
+                only_if(
+                    usage,
+                    &[app],
+                    &restart(
+                        &format!(r#""{role}coordinator-of({})""#, app.name),
+                        "kill",
+                        "10s",
+                    ),
+                )
+            };
             started.iter().flat_map(kill).collect()
         }
         _ => Vec::new(),

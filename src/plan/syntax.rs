@@ -1,7 +1,8 @@
 //! Parses a plan's TOML, recovering from syntax errors where that is safe.
 //!
-//! An error inside one value (missing quotes, an unterminated string, a duplicate key) leaves the rest of the tree intact, so the rest is
-//! checked too. After a structural error (an unclosed bracket) the tree is unreliable, so nothing further is reported.
+//! An error inside one value (missing quotes, an unterminated string, a duplicate key) leaves the
+//! rest of the tree intact, so the rest is checked too. After a structural error (an unclosed
+//! bracket) the tree is unreliable, so nothing further is reported.
 
 use std::ops::Range;
 
@@ -12,7 +13,11 @@ use crate::grammar::problem::{PROBLEMS_MAX, Problem};
 use crate::ordering::Order;
 
 /// Prefixes of the parser's messages for errors that affect only one value.
-const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "invalid basic string"];
+const LOCAL: [&str; 3] = [
+    "duplicate key",
+    "string values must be quoted",
+    "invalid basic string",
+];
 
 #[derive(Debug)]
 pub(super) struct Syntax<'p> {
@@ -26,20 +31,35 @@ pub(super) struct Syntax<'p> {
 pub(super) fn parse(text: &str) -> Syntax<'_> {
     let (tree, mut errors) = DeTable::parse_recoverable(text);
     errors.order_by_key(|error| error_span(error, text).start);
-    let broken = errors.iter().zip(1..).position(|(error, count)| !is_local(error) || count == PROBLEMS_MAX);
+    let broken = errors
+        .iter()
+        .zip(1..)
+        .position(|(error, count)| !is_local(error) || count == PROBLEMS_MAX);
     errors.truncate(broken.map_or(errors.len(), |first| first + 1));
     let problems = errors.iter().map(|error| problem(error, text)).collect();
-    Syntax { tree, problems, is_reliable: broken.is_none() }
+    Syntax {
+        tree,
+        problems,
+        is_reliable: broken.is_none(),
+    }
 }
 
 fn is_local(error: &Error) -> bool {
-    LOCAL.iter().any(|message| error.message().starts_with(message))
+    LOCAL
+        .iter()
+        .any(|message| error.message().starts_with(message))
 }
 
 fn problem(error: &Error, text: &str) -> Problem {
-    let problem = Problem::error(error_span(error, text), format!("invalid TOML: {}", error.message()));
+    let problem = Problem::error(
+        error_span(error, text),
+        format!("invalid TOML: {}", error.message()),
+    );
     if error.message().starts_with("duplicate key") {
-        problem.hint("a key can appear only once in a table; repeated sections use double brackets, as in `[[topic]]`")
+        problem.hint(
+            "a key can appear only once in a table; repeated sections use double brackets, as in \
+             `[[topic]]`",
+        )
     } else if is_local(error) {
         problem.hint("put the value in double quotes")
     } else {
@@ -47,7 +67,8 @@ fn problem(error: &Error, text: &str) -> Problem {
     }
 }
 
-/// The span of an error. An empty span is widened to the next character of the line, if there is one.
+/// The span of an error. An empty span is widened to the next character of the line, if there is
+/// one.
 fn error_span(error: &Error, text: &str) -> Range<usize> {
     let span = error.span().unwrap_or(0..0);
     let start = span.start.min(text.len());
@@ -60,9 +81,16 @@ fn error_span(error: &Error, text: &str) -> Range<usize> {
     }
 }
 
-/// Whether a problem is probably caused by a syntax error: it reports a missing key, or is on the same line as one.
+/// Whether a problem is probably caused by a syntax error: it reports a missing key, or is on the
+/// same line as one.
 pub(super) fn is_consequence(problem: &Problem, syntax_errors: &[Problem], text: &str) -> bool {
-    let (before, after) = text.split_at_checked(problem.span.start).unwrap_or((text, ""));
-    let line = before.rfind('\n').map_or(0, |newline| newline + 1)..=before.len() + after.find('\n').unwrap_or(after.len());
-    problem.absent || syntax_errors.iter().any(|error| line.contains(&error.span.start))
+    let (before, after) = text
+        .split_at_checked(problem.span.start)
+        .unwrap_or((text, ""));
+    let line = before.rfind('\n').map_or(0, |newline| newline + 1)
+        ..=before.len() + after.find('\n').unwrap_or(after.len());
+    problem.absent
+        || syntax_errors
+            .iter()
+            .any(|error| line.contains(&error.span.start))
 }

@@ -1,4 +1,5 @@
-//! Estimates when a plan's phases and steps will happen, from durations measured on nodes in containers. Pure.
+//! Estimates when a plan's phases and steps will happen, from durations measured on nodes in
+//! containers. Pure.
 
 use std::time::Duration;
 
@@ -22,12 +23,26 @@ pub struct Times<'p> {
 
 impl Scenario {
     pub fn timeline(&self) -> Times<'_> {
-        let Phases { warmup, steady, recovery } = self.phases;
+        let Phases {
+            warmup,
+            steady,
+            recovery,
+        } = self.phases;
         let steps_at = warmup.saturating_add(steady);
-        let StepTimes { fired, length } = lay_out(&self.steps, Estimate::exactly(steps_at), self.cluster.layout.brokers().len());
+        let StepTimes { fired, length } = lay_out(
+            &self.steps,
+            Estimate::exactly(steps_at),
+            self.cluster.layout.brokers().len(),
+        );
         let steps = fired.into_iter().zip(&self.steps).collect();
         let recovery_at = length.observed.max(length.acknowledged);
-        Times { steady_at: warmup, steps_at, steps, recovery_at, end_at: recovery_at + Estimate::exactly(recovery) }
+        Times {
+            steady_at: warmup,
+            steps_at,
+            steps,
+            recovery_at,
+            end_at: recovery_at + Estimate::exactly(recovery),
+        }
     }
 }
 
@@ -48,7 +63,11 @@ mod tests {
     }
 
     fn step(at: u64, operation: Operation) -> Timed {
-        Timed { at: seconds(at), operation, line: 1 }
+        Timed {
+            at: seconds(at),
+            operation,
+            line: 1,
+        }
     }
 
     #[test]
@@ -64,29 +83,53 @@ mod tests {
     #[test]
     fn confirmation_does_not_delay_the_next_step() {
         let target = Target::Node(BrokerId(2));
-        let steps = [step(0, process::start(&target)), step(1, pause::pause(&target))];
+        let steps = [
+            step(0, process::start(&target)),
+            step(1, pause::pause(&target)),
+        ];
         let StepTimes { fired, length } = lay_out(&steps, Estimate::default(), 3);
         assert_eq!(fired[1], Estimate::exactly(seconds(1)));
-        assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), StepDuration::start().observed.expected));
+        assert_eq!(
+            (length.acknowledged.expected, length.observed.expected),
+            (seconds(1), StepDuration::start().observed.expected)
+        );
     }
 
     #[test]
     fn a_rolling_restart_takes_each_brokers_downtime_and_wait() {
         let how = Down::Kill;
-        let roll = |then: Option<Condition>| rolling::operation(&[], how, seconds(4), then.as_ref(), seconds(60));
+        let roll = |then: Option<Condition>| {
+            rolling::operation(&[], how, seconds(4), then.as_ref(), seconds(60))
+        };
         let waiting = length_of(&roll(Some(Condition::IsrFull)), 3).acknowledged;
-        assert_eq!(waiting, Estimate { least: seconds(12), expected: seconds(66), most: seconds(3 * 64) });
+        assert_eq!(
+            waiting,
+            Estimate {
+                least: seconds(12),
+                expected: seconds(66),
+                most: seconds(3 * 64)
+            }
+        );
         let hurried = length_of(&roll(None), 3);
-        assert_eq!((hurried.acknowledged.expected, hurried.observed.expected), (seconds(12), seconds(20)));
+        assert_eq!(
+            (hurried.acknowledged.expected, hurried.observed.expected),
+            (seconds(12), seconds(20))
+        );
     }
 
     #[test]
     fn rounds_are_alike_and_never_overflow() {
         let target = Target::Node(BrokerId(2));
-        let body = vec![step(0, process::take_down(&target, Down::Kill)), step(4, process::start(&target))];
+        let body = vec![
+            step(0, process::take_down(&target, Down::Kill)),
+            step(4, process::start(&target)),
+        ];
         let round = repeat::operation(3, body);
         let length = length_of(&round, 3);
-        assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(12), seconds(8 + 12)));
+        assert_eq!(
+            (length.acknowledged.expected, length.observed.expected),
+            (seconds(12), seconds(8 + 12))
+        );
         let deep = repeat::operation(u32::MAX, vec![step(u64::MAX, round)]);
         assert_eq!(length_of(&deep, 3).observed.most, Duration::MAX);
     }

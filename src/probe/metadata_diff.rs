@@ -8,23 +8,32 @@ use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
 use crate::ordering::CollectTree;
 use crate::record::layer_events::BrokerReport;
 
-/// Normalises a response for comparison: drops the randomly chosen controller ID and sorts unordered lists.
+/// Normalises a response for comparison: drops the randomly chosen controller ID and sorts
+/// unordered lists.
 pub(super) fn normalized(mut view: ClusterView) -> ClusterView {
     view.controller = None;
-    for partition in view.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+    for partition in view
+        .topics
+        .iter_mut()
+        .flat_map(|topic| &mut topic.partitions)
+    {
         partition.isr.sort_unstable();
         partition.offline.sort_unstable();
     }
     view
 }
 
-/// The parts of `now` that differ from `before`, or all of them if there is no `before`. Both must be [`normalized`].
+/// The parts of `now` that differ from `before`, or all of them if there is no `before`. Both must
+/// be [`normalized`].
 pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<BrokerReport> {
     if before == Some(now) {
         return Vec::new();
     }
     let before: BTreeMap<_, _> = before.into_iter().flat_map(parts).collect_tree();
-    parts(now).filter(|(key, part)| before.get(key) != Some(part)).map(|(_, part)| part).collect()
+    parts(now)
+        .filter(|(key, part)| before.get(key) != Some(part))
+        .map(|(_, part)| part)
+        .collect()
 }
 
 /// The topic and partition that a part describes, if any.
@@ -32,10 +41,16 @@ type Key<'a> = (Option<&'a TopicName>, Option<PartitionIndex>);
 
 /// The broker list, and then each topic followed by its partitions.
 fn parts(view: &ClusterView) -> impl Iterator<Item = (Key<'_>, BrokerReport)> {
-    let brokers = BrokerReport::Brokers { brokers: view.brokers.iter().map(|broker| broker.id).collect() };
+    let brokers = BrokerReport::Brokers {
+        brokers: view.brokers.iter().map(|broker| broker.id).collect(),
+    };
     let topics = view.topics.iter().flat_map(|topic| {
-        let partitions =
-            topic.partitions.iter().map(move |partition| ((Some(&topic.name), Some(partition.partition)), partition_of(topic, partition)));
+        let partitions = topic.partitions.iter().map(move |partition| {
+            (
+                (Some(&topic.name), Some(partition.partition)),
+                partition_of(topic, partition),
+            )
+        });
         once(((Some(&topic.name), None), topic_of(topic))).chain(partitions)
     });
     once(((None, None), brokers)).chain(topics)
@@ -76,9 +91,24 @@ mod tests {
     fn describe(before: Option<&ClusterView>, now: &ClusterView) -> Vec<String> {
         let short = |report: BrokerReport| match report {
             BrokerReport::Brokers { brokers } => format!("brokers {brokers:?}"),
-            BrokerReport::Topic { topic, partition_count, error, .. } => format!("{topic} has {partition_count} {error:?}"),
-            BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {
-                format!("{topic}/{partition} {:?} in {:?}", leader.map(|leader| leader.0), leader_epoch.map(|epoch| epoch.0))
+            BrokerReport::Topic {
+                topic,
+                partition_count,
+                error,
+                ..
+            } => format!("{topic} has {partition_count} {error:?}"),
+            BrokerReport::Partition {
+                topic,
+                partition,
+                leader,
+                leader_epoch,
+                ..
+            } => {
+                format!(
+                    "{topic}/{partition} {:?} in {:?}",
+                    leader.map(|leader| leader.0),
+                    leader_epoch.map(|epoch| epoch.0)
+                )
             }
             BrokerReport::Nothing { why, .. } => why,
         };
@@ -87,8 +117,16 @@ mod tests {
 
     #[test]
     fn the_first_response_is_reported_in_full_and_a_repeat_is_not() {
-        let first = view(&[1, 2], &[("orders", 7, &[(1, 3), (2, 0)]), ("absent", 0, &[])]);
-        let all = ["brokers [BrokerId(1), BrokerId(2)]", "absent has 0 Some(3)", "orders has 2 None", "orders/0 Some(1) in Some(3)"];
+        let first = view(
+            &[1, 2],
+            &[("orders", 7, &[(1, 3), (2, 0)]), ("absent", 0, &[])],
+        );
+        let all = [
+            "brokers [BrokerId(1), BrokerId(2)]",
+            "absent has 0 Some(3)",
+            "orders has 2 None",
+            "orders/0 Some(1) in Some(3)",
+        ];
         let initial = describe(None, &first);
         assert_eq!(initial[..4], all);
         assert_eq!(initial[4..], ["orders/1 Some(2) in Some(0)"]);
@@ -99,15 +137,35 @@ mod tests {
     fn only_differences_are_reported() {
         let before = view(&[1, 2], &[("orders", 7, &[(1, 3), (2, 0)])]);
         let rows: [(&str, ClusterView, &[&str]); 5] = [
-            ("a leader", view(&[1, 2], &[("orders", 7, &[(2, 4), (2, 0)])]), &["orders/0 Some(2) in Some(4)"]),
-            ("an epoch", view(&[1, 2], &[("orders", 7, &[(1, 5), (2, 0)])]), &["orders/0 Some(1) in Some(5)"]),
-            ("growth", view(&[1, 2], &[("orders", 7, &[(1, 3), (2, 0), (1, 0)])]), &["orders has 3 None", "orders/2 Some(1) in Some(0)"]),
+            (
+                "a leader",
+                view(&[1, 2], &[("orders", 7, &[(2, 4), (2, 0)])]),
+                &["orders/0 Some(2) in Some(4)"],
+            ),
+            (
+                "an epoch",
+                view(&[1, 2], &[("orders", 7, &[(1, 5), (2, 0)])]),
+                &["orders/0 Some(1) in Some(5)"],
+            ),
+            (
+                "growth",
+                view(&[1, 2], &[("orders", 7, &[(1, 3), (2, 0), (1, 0)])]),
+                &["orders has 3 None", "orders/2 Some(1) in Some(0)"],
+            ),
             (
                 "another topic of that name",
                 view(&[1, 2], &[("orders", 8, &[(1, 3), (2, 0)])]),
-                &["orders has 2 None", "orders/0 Some(1) in Some(3)", "orders/1 Some(2) in Some(0)"],
+                &[
+                    "orders has 2 None",
+                    "orders/0 Some(1) in Some(3)",
+                    "orders/1 Some(2) in Some(0)",
+                ],
             ),
-            ("a broker gone, a topic gone", view(&[2], &[("orders", 0, &[])]), &["brokers [BrokerId(2)]", "orders has 0 Some(3)"]),
+            (
+                "a broker gone, a topic gone",
+                view(&[2], &[("orders", 0, &[])]),
+                &["brokers [BrokerId(2)]", "orders has 0 Some(3)"],
+            ),
         ];
         for (name, now, expected) in rows {
             assert_eq!(describe(Some(&before), &now), expected, "{name}");
@@ -123,6 +181,10 @@ mod tests {
         assert_eq!(describe(Some(&plain), &normalized(shuffled)), [""; 0]);
         let mut shrunk = plain.clone();
         shrunk.topics[0].partitions[0].isr.pop();
-        assert_eq!(describe(Some(&plain), &shrunk), ["orders/0 Some(1) in Some(3)"], "who is in sync is one");
+        assert_eq!(
+            describe(Some(&plain), &shrunk),
+            ["orders/0 Some(1) in Some(3)"],
+            "who is in sync is one"
+        );
     }
 }

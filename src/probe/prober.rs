@@ -38,7 +38,8 @@ pub(crate) struct ProbedNode {
     pub(crate) controller_listener: Option<HostPort>,
 }
 
-/// The targets of the probes. Without a reachable controller, the metadata log and the nodes' fetch progress are not reported.
+/// The targets of the probes. Without a reachable controller, the metadata log and the nodes' fetch
+/// progress are not reported.
 #[derive(Clone, Debug)]
 pub(crate) struct ProbeConfig {
     /// The nodes to probe.
@@ -51,7 +52,8 @@ pub(crate) struct ProbeConfig {
     pub(crate) controllers: Security,
     /// Receives the probes' events.
     pub(crate) events: EventSink,
-    /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
+    /// If there are servers, the controller's layers are read from them, and controller listeners
+    /// are ignored.
     pub(crate) zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
     pub(crate) adopted_prefix: Option<String>,
@@ -77,7 +79,8 @@ impl StepNudge {
         self.0.changed.notify_waiters();
     }
 
-    /// Signals that a step has completed. Overdue requests are retried, because the step may have healed a link and TCP is slow to notice.
+    /// Signals that a step has completed. Overdue requests are retried, because the step may have
+    /// healed a link and TCP is slow to notice.
     pub(crate) fn step_done(&self) {
         self.0.step_completed.notify_waiters();
     }
@@ -89,15 +92,23 @@ impl Prober {
     /// # Errors
     /// If the thread or its runtime cannot be created.
     pub(crate) fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
         let (prober, work) = Self::split(config, clock);
-        thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
+        thread::Builder::new()
+            .name("chaos-probes".to_owned())
+            .spawn(move || runtime.block_on(work))?;
         Ok(prober)
     }
 
     /// The handle, and the future that runs the probes.
-    pub(super) fn split(config: ProbeConfig, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
-        let mut shared = ProbeState::new(config.topics.clone(), clock.clone(), config.events.clone());
+    pub(super) fn split(
+        config: ProbeConfig,
+        clock: &Clock,
+    ) -> (Self, impl Future<Output = ()> + use<>) {
+        let mut shared =
+            ProbeState::new(config.topics.clone(), clock.clone(), config.events.clone());
         shared.adopted_prefix.clone_from(&config.adopted_prefix);
         let shared = Arc::new(shared);
         let stop = CancellationToken::new();
@@ -109,7 +120,15 @@ impl Prober {
             // The receiver may have been dropped.
             let _ = tx.send(());
         };
-        (Self { shared, traffic, stop: stop.drop_guard(), ended }, work)
+        (
+            Self {
+                shared,
+                traffic,
+                stop: stop.drop_guard(),
+                ended,
+            },
+            work,
+        )
     }
 
     /// A handle through which steps notify the probes.
@@ -129,41 +148,93 @@ impl Prober {
     }
 }
 
-async fn run(shared: Arc<ProbeState>, config: ProbeConfig, traffic: Traffic, until: CancellationToken) {
+async fn run(
+    shared: Arc<ProbeState>,
+    config: ProbeConfig,
+    traffic: Traffic,
+    until: CancellationToken,
+) {
     let zookeeper = config.zookeeper.clone();
     let broker_identity = config.clients.named(CLIENT_ID);
     let controller_identity = config.controllers.named(CLIENT_ID);
     let mut tasks = JoinSet::new();
     for node in &config.nodes {
         if let Some(listener) = &node.client_listener {
-            tasks.spawn(broker::watch(Arc::clone(&shared), node.id, listener.clone(), broker_identity.clone(), traffic.clone()));
+            tasks.spawn(broker::watch(
+                Arc::clone(&shared),
+                node.id,
+                listener.clone(),
+                broker_identity.clone(),
+                traffic.clone(),
+            ));
         }
     }
     let uses_kraft = zookeeper.is_empty();
     if !uses_kraft {
         tasks.spawn(zookeeper::watch(Arc::clone(&shared), zookeeper));
     }
-    let reachable = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
-    let controllers: BTreeMap<BrokerId, HostPort> = config.nodes.iter().filter_map(reachable).collect_tree();
+    let reachable = |node: &ProbedNode| {
+        Some((
+            node.id,
+            node.controller_listener.clone().filter(|_| uses_kraft)?,
+        ))
+    };
+    let controllers: BTreeMap<BrokerId, HostPort> =
+        config.nodes.iter().filter_map(reachable).collect_tree();
     let clock = &shared.clock;
     let tail = (!controllers.is_empty()).then(|| {
         let controllers = controllers.values().cloned().collect();
-        let config = TailConfig { controllers, client: controller_identity.clone(), reports_history: false };
-        Tail::start(config, clock.clone(), traffic.clone(), Arc::<ProbeState>::clone(&shared))
+        let config = TailConfig {
+            controllers,
+            client: controller_identity.clone(),
+            reports_history: false,
+        };
+        Tail::start(
+            config,
+            clock.clone(),
+            traffic.clone(),
+            Arc::<ProbeState>::clone(&shared),
+        )
     });
-    tasks.spawn(quorum::watch(Arc::clone(&shared), controllers, controller_identity, traffic.clone()));
+    tasks.spawn(quorum::watch(
+        Arc::clone(&shared),
+        controllers,
+        controller_identity,
+        traffic.clone(),
+    ));
     let mut cpu_before = cost::thread_cpu();
     let mut last_second = 0;
     let mut report_cost = |second, at| {
         let cpu = cost::thread_cpu();
-        let cpu_us = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| micros(now.saturating_sub(before)));
+        let cpu_us = cpu
+            .zip(std::mem::replace(&mut cpu_before, cpu))
+            .map(|(now, before)| micros(now.saturating_sub(before)));
         let (fast, unsettled) = shared.take_fast_time(at);
-        let TrafficCounts { requests, request_bytes, response_bytes } = traffic.take();
-        let cost = ProbeSecond { second, requests, request_bytes, response_bytes, cpu_us, fast_ms: millis(fast), unsettled };
+        let TrafficCounts {
+            requests,
+            request_bytes,
+            response_bytes,
+        } = traffic.take();
+        let cost = ProbeSecond {
+            second,
+            requests,
+            request_bytes,
+            response_bytes,
+            cpu_us,
+            fast_ms: millis(fast),
+            unsettled,
+        };
         shared.events.emit(at, Event::ProbeSecond(Box::new(cost)));
     };
-    // The last second is reported after the tasks have ended, so that it includes all their requests.
-    let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
+    // The last second is reported after the tasks have ended, so that it includes all their
+    // requests.
+    let report = |second, at, is_last| {
+        if is_last {
+            last_second = second
+        } else {
+            report_cost(second, at)
+        }
+    };
     each_second(clock, clock.now(), shared.events.origin(), &until, report).await;
     if let Some(tail) = tail {
         tail.stop().await;

@@ -12,19 +12,47 @@ use crate::kafka::admin::{AdminError, Caller, Identity, Traffic};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Polls whichever controller is active, forever.
-pub(super) async fn watch(shared: Arc<ProbeState>, controllers: BTreeMap<BrokerId, HostPort>, client: Identity, traffic: Traffic) {
+pub(super) async fn watch(
+    shared: Arc<ProbeState>,
+    controllers: BTreeMap<BrokerId, HostPort>,
+    client: Identity,
+    traffic: Traffic,
+) {
     let mut connected: Option<(BrokerId, Caller)> = None;
-    // Listeners of unknown nodes have negative IDs. They are tried in turn, since only the active controller responds.
-    let mut unknown = controllers.iter().filter(|(id, _)| id.0 < 0).map(|(_, listener)| listener).cycle();
+    // Listeners of unknown nodes have negative IDs. They are tried in turn, since only the active
+    // controller responds.
+    let mut unknown = controllers
+        .iter()
+        .filter(|(id, _)| id.0 < 0)
+        .map(|(_, listener)| listener)
+        .cycle();
     loop {
         let began = shared.clock.now();
-        let active = shared.controller().and_then(|node| Some((node, controllers.get(&node).or_else(|| unknown.clone().next())?)));
+        let active = shared.controller().and_then(|node| {
+            Some((
+                node,
+                controllers.get(&node).or_else(|| unknown.clone().next())?,
+            ))
+        });
         if let Some((node, listener)) = active {
-            let kept = connected.take().filter(|(last, _)| *last == node).map(|(_, caller)| caller);
-            let fresh = || Caller::new(listener.clone(), client.clone(), REQUEST_TIMEOUT, shared.clock.clone(), traffic.clone());
+            let kept = connected
+                .take()
+                .filter(|(last, _)| *last == node)
+                .map(|(_, caller)| caller);
+            let fresh = || {
+                Caller::new(
+                    listener.clone(),
+                    client.clone(),
+                    REQUEST_TIMEOUT,
+                    shared.clock.clone(),
+                    traffic.clone(),
+                )
+            };
             let mut caller = kept.unwrap_or_else(fresh);
             tokio::select! {
-                has_responded = poll(&shared, node, &mut caller) => if has_responded || controllers.contains_key(&node) {
+                has_responded = poll(
+                    &shared, node, &mut caller
+                ) => if has_responded || controllers.contains_key(&node) {
                     connected = Some((node, caller));
                 } else {
                     unknown.next();

@@ -5,24 +5,43 @@ use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, PartitionView, Top
 pub(super) use crate::kafka::raft::sample::topic_id;
 use crate::record::layer_events::{BrokerState, PartitionState};
 
-/// A topic's name, its ID as a number (0 for an unknown topic), and the leader (-1 for none) and epoch of each partition.
+/// A topic's name, its ID as a number (0 for an unknown topic), and the leader (-1 for none) and
+/// epoch of each partition.
 pub(super) type TopicSample<'a> = (&'a str, u128, &'a [(i32, i32)]);
 
 /// Replicas and ISR of every partition in a sample.
 const REPLICAS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 
 pub(super) fn view(brokers: &[i32], topics: &[TopicSample<'_>]) -> ClusterView {
-    let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
-    let mut topics: Vec<_> = topics.iter().map(|(name, id, partitions)| topic_view(name, *id, partitions)).collect();
+    let broker = |id: &i32| BrokerView {
+        id: BrokerId(*id),
+        listener: HostPort::new("127.0.0.1", 1),
+        rack: None,
+        is_fenced: false,
+    };
+    let mut topics: Vec<_> = topics
+        .iter()
+        .map(|(name, id, partitions)| topic_view(name, *id, partitions))
+        .collect();
     topics.sort_by(|left, right| left.name.cmp(&right.name));
-    ClusterView { cluster_id: None, controller: None, brokers: brokers.iter().map(broker).collect(), topics }
+    ClusterView {
+        cluster_id: None,
+        controller: None,
+        brokers: brokers.iter().map(broker).collect(),
+        topics,
+    }
 }
 
 fn topic_view(name: &str, id: u128, partitions: &[(i32, i32)]) -> TopicView {
     let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView {
         error: (*leader < 0).then_some(ErrorCode::LEADER_NOT_AVAILABLE),
         leader: (*leader >= 0).then_some(BrokerId(*leader)),
-        ..PartitionView::sample(index, Some(*epoch), &REPLICAS.map(|id| id.0), &REPLICAS.map(|id| id.0))
+        ..PartitionView::sample(
+            index,
+            Some(*epoch),
+            &REPLICAS.map(|id| id.0),
+            &REPLICAS.map(|id| id.0),
+        )
     };
     TopicView {
         name: name.into(),
@@ -55,6 +74,11 @@ pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
 
 /// Brokers in the controller's representation. A negative ID means fenced.
 pub(super) fn brokers(ids: &[i32]) -> Vec<BrokerState> {
-    let state = |id: &i32| BrokerState { broker: BrokerId(id.abs()), broker_epoch: 1, is_fenced: *id < 0, in_controlled_shutdown: false };
+    let state = |id: &i32| BrokerState {
+        broker: BrokerId(id.abs()),
+        broker_epoch: 1,
+        is_fenced: *id < 0,
+        in_controlled_shutdown: false,
+    };
     ids.iter().map(state).collect()
 }

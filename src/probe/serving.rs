@@ -1,4 +1,5 @@
-//! Tracks whether a leader serves its partitions, from its responses to ListOffsets requests that carry the leader epoch. Pure.
+//! Tracks whether a leader serves its partitions, from its responses to ListOffsets requests that
+//! carry the leader epoch. Pure.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,8 @@ use crate::clock::Moment;
 use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::admin::ErrorCode;
 
-/// One leadership term of a partition. It includes the topic ID, because the epochs of a recreated topic restart at 0.
+/// One leadership term of a partition. It includes the topic ID, because the epochs of a recreated
+/// topic restart at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Leadership {
     pub(super) topic_id: Option<TopicId>,
@@ -38,10 +40,13 @@ pub(super) struct ServingChange {
 impl Serving {
     /// Whether the broker is known to serve a partition in that leadership.
     pub(super) fn serves(&self, partition: &TopicPartition, leadership: Leadership) -> bool {
-        self.0.get(partition).is_some_and(|last| last.leadership == leadership && last.result.is_ok())
+        self.0
+            .get(partition)
+            .is_some_and(|last| last.leadership == leadership && last.result.is_ok())
     }
 
-    /// Applies the response to a request sent at `sent_at`, and returns the changes. Partitions missing from it are ignored.
+    /// Applies the response to a request sent at `sent_at`, and returns the changes. Partitions
+    /// missing from it are ignored.
     pub(super) fn on_response(
         &mut self,
         requested: &[(TopicPartition, Leadership)],
@@ -50,13 +55,30 @@ impl Serving {
     ) -> Vec<ServingChange> {
         let mut changes = Vec::new();
         for (partition, leadership) in requested {
-            let Some(result) = results.get(partition) else { continue };
-            let before = self.0.insert(partition.clone(), LastResponse { leadership: *leadership, result: *result, sent_at });
+            let Some(result) = results.get(partition) else {
+                continue;
+            };
+            let before = self.0.insert(
+                partition.clone(),
+                LastResponse {
+                    leadership: *leadership,
+                    result: *result,
+                    sent_at,
+                },
+            );
             let before = before.filter(|before| before.leadership == *leadership);
             // A rising high watermark is not a change.
-            if before.as_ref().is_none_or(|before| before.result.err() != result.err()) {
+            if before
+                .as_ref()
+                .is_none_or(|before| before.result.err() != result.err())
+            {
                 let not_before = before.map(|before| before.sent_at);
-                changes.push(ServingChange { partition: partition.clone(), epoch: leadership.epoch, not_before, result: *result });
+                changes.push(ServingChange {
+                    partition: partition.clone(),
+                    epoch: leadership.epoch,
+                    not_before,
+                    result: *result,
+                });
             }
         }
         changes
@@ -79,12 +101,23 @@ mod tests {
     const FENCED: ErrorCode = ErrorCode(74);
     const UNKNOWN_EPOCH: ErrorCode = ErrorCode(75);
 
-    /// A name, topic ID, epoch and response; the expected change with its lower bound; and whether the broker then serves.
-    type Row<'a> = (&'a str, u128, i32, Option<OffsetResult>, Option<Option<u64>>, bool);
+    /// A name, topic ID, epoch and response; the expected change with its lower bound; and whether
+    /// the broker then serves.
+    type Row<'a> = (
+        &'a str,
+        u128,
+        i32,
+        Option<OffsetResult>,
+        Option<Option<u64>>,
+        bool,
+    );
 
     #[test]
     fn a_response_is_reported_when_its_error_or_epoch_changes() {
-        let orders = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
+        let orders = TopicPartition {
+            topic: "orders".into(),
+            partition: PartitionIndex(0),
+        };
         let rows: [Row<'_>; 9] = [
             ("first", 7, 3, Some(Err(UNKNOWN_EPOCH)), Some(None), false),
             ("the same", 7, 3, Some(Err(UNKNOWN_EPOCH)), None, false),
@@ -99,19 +132,33 @@ mod tests {
         let at = |row: usize| Moment(0) + Duration::from_secs(row as u64);
         let mut serving = Serving::default();
         for (row, (name, id, epoch, result, expected, serves)) in rows.into_iter().enumerate() {
-            let leadership = Leadership { topic_id: Some(topic_id(id)), epoch: LeaderEpoch(epoch) };
-            let results = result.map(|result| (orders.clone(), result)).into_iter().collect();
+            let leadership = Leadership {
+                topic_id: Some(topic_id(id)),
+                epoch: LeaderEpoch(epoch),
+            };
+            let results = result
+                .map(|result| (orders.clone(), result))
+                .into_iter()
+                .collect();
             let changes = serving.on_response(&[(orders.clone(), leadership)], &results, at(row));
             let expected = expected.map(|not_before| ServingChange {
                 partition: orders.clone(),
                 epoch: LeaderEpoch(epoch),
-                not_before: not_before.map(Duration::from_secs).map(|span| Moment(0) + span),
+                not_before: not_before
+                    .map(Duration::from_secs)
+                    .map(|span| Moment(0) + span),
                 result: result.unwrap(),
             });
             assert_eq!(changes, Vec::from_iter(expected), "{name}");
             assert_eq!(serving.serves(&orders, leadership), serves, "{name}");
         }
         serving.clear();
-        assert!(!serving.serves(&orders, Leadership { topic_id: Some(topic_id(8)), epoch: LeaderEpoch(4) }));
+        assert!(!serving.serves(
+            &orders,
+            Leadership {
+                topic_id: Some(topic_id(8)),
+                epoch: LeaderEpoch(4)
+            }
+        ));
     }
 }

@@ -1,4 +1,5 @@
-//! The state that all probes share. It takes their observations, emits the changes as events, and schedules the next poll.
+//! The state that all probes share. It takes their observations, emits the changes as events, and
+//! schedules the next poll.
 //!
 //! ```text
 //! tail, quorum, brokers (tasks) -> state -> snapshot (pure: where the layers differ) -> cadence (pure: how often to poll)
@@ -65,9 +66,17 @@ pub(super) struct Inner {
 
 impl ProbeState {
     pub(super) fn new(topics: Vec<TopicName>, clock: Clock, events: EventSink) -> Self {
-        let state =
-            Inner { cadence: Cadence::new(clock.now()), snapshot: LayerSnapshot::default(), controller: None, last_sent: BTreeMap::new() };
-        let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect_tree(), list: topics, adopted: 0 });
+        let state = Inner {
+            cadence: Cadence::new(clock.now()),
+            snapshot: LayerSnapshot::default(),
+            controller: None,
+            last_sent: BTreeMap::new(),
+        };
+        let watched = ArcSwap::from_pointee(Watched {
+            set: topics.iter().cloned().collect_tree(),
+            list: topics,
+            adopted: 0,
+        });
         Self {
             clock,
             events,
@@ -89,9 +98,16 @@ impl ProbeState {
 
     /// Starts to watch a topic that an application may have created.
     pub(super) fn adopt(&self, topic: &TopicName) {
-        let has_prefix = self.adopted_prefix.as_ref().is_some_and(|prefix| topic.as_str().starts_with(prefix));
+        let has_prefix = self
+            .adopted_prefix
+            .as_ref()
+            .is_some_and(|prefix| topic.as_str().starts_with(prefix));
         let known = self.watched();
-        if has_prefix && !topic.as_str().starts_with("__") && !known.set.contains(topic) && known.adopted < ADOPTED_MAX {
+        if has_prefix
+            && !topic.as_str().starts_with("__")
+            && !known.set.contains(topic)
+            && known.adopted < ADOPTED_MAX
+        {
             let mut watched = Watched::clone(&known);
             watched.list.push(topic.clone());
             watched.set.insert(topic.clone());
@@ -124,14 +140,17 @@ impl ProbeState {
                 node: progress.node,
                 is_voter: progress.is_voter,
                 log_end_offset: progress.log_end_offset,
-                not_before_us: progress.not_before.map(|moment| self.events.time_us(moment)),
+                not_before_us: progress
+                    .not_before
+                    .map(|moment| self.events.time_us(moment)),
             };
             self.events.emit(now, event);
         }
         state.compare(now);
     }
 
-    /// Handles a response that repeats an earlier one. Returns false if the broker has been marked as silent since then.
+    /// Handles a response that repeats an earlier one. Returns false if the broker has been marked
+    /// as silent since then.
     pub(super) fn on_same_metadata(&self, node: BrokerId, sent_at: Moment) -> bool {
         let mut state = self.state();
         let is_current = state.snapshot.metadata(node).is_some();
@@ -160,7 +179,13 @@ impl ProbeState {
     }
 
     /// Marks a broker as not responding. `is_pending` means that the request is still in flight.
-    pub(super) fn on_broker_silent(&self, node: BrokerId, why: String, sent_at: Moment, is_pending: bool) {
+    pub(super) fn on_broker_silent(
+        &self,
+        node: BrokerId,
+        why: String,
+        sent_at: Moment,
+        is_pending: bool,
+    ) {
         let now = self.clock.now();
         let mut state = self.state();
         let last_sent = state.last_sent.get(&node).copied();
@@ -172,16 +197,38 @@ impl ProbeState {
             return;
         }
         if is_pending {
-            self.events.emit(now, RunEvent::BrokerTimedOut { node }.into_event());
+            self.events
+                .emit(now, RunEvent::BrokerTimedOut { node }.into_event());
         }
-        self.emit_metadata(now, node, last_sent, BrokerReport::Nothing { why, is_timeout: is_pending });
+        self.emit_metadata(
+            now,
+            node,
+            last_sent,
+            BrokerReport::Nothing {
+                why,
+                is_timeout: is_pending,
+            },
+        );
         state.snapshot.set_metadata(node, None);
         state.compare(now);
     }
 
-    fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, report: BrokerReport) {
+    fn emit_metadata(
+        &self,
+        now: Moment,
+        node: BrokerId,
+        not_before: Option<Moment>,
+        report: BrokerReport,
+    ) {
         let not_before_us = not_before.map(|moment| self.events.time_us(moment));
-        self.events.emit(now, Event::BrokerReported { node, not_before_us, report });
+        self.events.emit(
+            now,
+            Event::BrokerReported {
+                node,
+                not_before_us,
+                report,
+            },
+        );
     }
 
     pub(super) fn on_list_offsets(
@@ -193,7 +240,11 @@ impl ProbeState {
     ) {
         let now = self.clock.now();
         let mut state = self.state();
-        for change in state.snapshot.serving(node).on_response(requested, results, sent_at) {
+        for change in state
+            .snapshot
+            .serving(node)
+            .on_response(requested, results, sent_at)
+        {
             let event = Event::Servable {
                 node,
                 topic: change.partition.topic,
@@ -208,13 +259,18 @@ impl ProbeState {
         state.compare(now);
     }
 
-    /// Waits until the next poll is due, and at least for `min_pause`. The previous poll started at `began` and has just ended.
+    /// Waits until the next poll is due, and at least for `min_pause`. The previous poll started at
+    /// `began` and has just ended.
     pub(super) async fn pause(&self, began: Moment, min_pause: Duration) {
         let ended = self.clock.now();
         loop {
             let changed = self.changed.notified();
             let now = self.clock.now();
-            let due = self.state().cadence.next_poll(began, ended, now).max(ended + min_pause);
+            let due = self
+                .state()
+                .cadence
+                .next_poll(began, ended, now)
+                .max(ended + min_pause);
             if now >= due {
                 return;
             }
@@ -225,11 +281,16 @@ impl ProbeState {
         }
     }
 
-    /// The time spent in fast polling since the last call, and the remaining difference between layers if polling gave up on it.
+    /// The time spent in fast polling since the last call, and the remaining difference between
+    /// layers if polling gave up on it.
     pub(super) fn take_fast_time(&self, now: Moment) -> (Duration, Option<String>) {
         let mut state = self.state();
         let fast = state.cadence.take_fast_time(now);
-        let unsettled = if state.cadence.take_expiry(now) { state.snapshot.difference().map(str::to_owned) } else { None };
+        let unsettled = if state.cadence.take_expiry(now) {
+            state.snapshot.difference().map(str::to_owned)
+        } else {
+            None
+        };
         (fast, unsettled)
     }
 }

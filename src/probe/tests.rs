@@ -42,18 +42,36 @@ fn sink(clock: &Clock) -> (EventSink, EventSource) {
 }
 
 fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
-    ProbedNode { id: BrokerId(id), client_listener, controller_listener: None }
+    ProbedNode {
+        id: BrokerId(id),
+        client_listener,
+        controller_listener: None,
+    }
 }
 
 /// A layer event as a short string, which notes whether the event has a lower time bound.
 fn short(event: &Event) -> Option<String> {
     match event {
-        Event::BrokerReported { node, not_before_us, report } => {
+        Event::BrokerReported {
+            node,
+            not_before_us,
+            report,
+        } => {
             let what = match report {
                 BrokerReport::Nothing { .. } => "nothing".to_owned(),
                 BrokerReport::Brokers { brokers } => format!("{} brokers", brokers.len()),
-                BrokerReport::Topic { topic, partition_count, .. } => format!("{topic} with {partition_count}"),
-                BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {
+                BrokerReport::Topic {
+                    topic,
+                    partition_count,
+                    ..
+                } => format!("{topic} with {partition_count}"),
+                BrokerReport::Partition {
+                    topic,
+                    partition,
+                    leader,
+                    leader_epoch,
+                    ..
+                } => {
                     let leader = leader.map_or(-1, |leader| leader.0);
                     let epoch = leader_epoch.map_or(-1, |epoch| epoch.0);
                     format!("{topic}/{partition} led by {leader} in {epoch}")
@@ -61,19 +79,44 @@ fn short(event: &Event) -> Option<String> {
             };
             Some(format!("{node} shows {what}{}", since(*not_before_us)))
         }
-        Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
-            let result = error.map_or_else(|| format!("up to {}", high_watermark.unwrap()), |code| format!("error {code}"));
-            Some(format!("{node} serves {topic}/{partition} in {}: {result}{}", leader_epoch.0, since(*not_before_us)))
+        Event::Servable {
+            node,
+            topic,
+            partition,
+            leader_epoch,
+            not_before_us,
+            error,
+            high_watermark,
+        } => {
+            let result = error.map_or_else(
+                || format!("up to {}", high_watermark.unwrap()),
+                |code| format!("error {code}"),
+            );
+            Some(format!(
+                "{node} serves {topic}/{partition} in {}: {result}{}",
+                leader_epoch.0,
+                since(*not_before_us)
+            ))
         }
-        Event::NodeFetched { node, log_end_offset, not_before_us, .. } => {
-            Some(format!("{node} fetched {log_end_offset}{}", since(*not_before_us)))
-        }
+        Event::NodeFetched {
+            node,
+            log_end_offset,
+            not_before_us,
+            ..
+        } => Some(format!(
+            "{node} fetched {log_end_offset}{}",
+            since(*not_before_us)
+        )),
         _ => None,
     }
 }
 
 fn since(not_before_us: Option<i64>) -> &'static str {
-    if not_before_us.is_some() { ", not before" } else { "" }
+    if not_before_us.is_some() {
+        ", not before"
+    } else {
+        ""
+    }
 }
 
 /// Asserts the next layer events. They are sorted, because brokers are polled concurrently.
@@ -81,7 +124,9 @@ async fn assert_events(source: &mut EventSource, expected: &[&str]) {
     let mut events = Vec::new();
     while events.len() < expected.len() {
         let next = tokio::time::timeout(Duration::from_secs(20), source.next()).await;
-        let Ok(next) = next else { panic!("expected {expected:?}, but no event follows {events:?}") };
+        let Ok(next) = next else {
+            panic!("expected {expected:?}, but no event follows {events:?}")
+        };
         events.extend(short(&next.unwrap().event));
     }
     events.sort();
@@ -95,10 +140,17 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     let one = FakeBroker::start(1, 0, &state).await;
     let two = FakeBroker::start(2, 0, &state).await;
     let (events, mut source) = sink(&clock);
-    let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
+    let nodes = vec![
+        node(1, Some(one.host_port())),
+        node(2, Some(two.host_port())),
+        node(3, None),
+    ];
     let (prober, work) = Prober::split(config(nodes, events), &clock);
     tokio::spawn(work);
-    let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
+    let all = |id: i32| {
+        ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"]
+            .map(|what| format!("{id} shows {what}"))
+    };
     let first = all(1);
     let second = all(2);
     let mut expected: Vec<_> = first.iter().chain(&second).map(String::as_str).collect();
@@ -112,18 +164,41 @@ async fn each_broker_is_polled_for_its_own_metadata() {
         state.epochs.insert(("orders".into(), 0), 4);
     }
     prober.nudge().step_fired();
-    let moved =
-        ["1 shows orders/0 led by 2 in 4, not before", "2 serves orders/0 in 4: up to 40", "2 shows orders/0 led by 2 in 4, not before"];
+    let moved = [
+        "1 shows orders/0 led by 2 in 4, not before",
+        "2 serves orders/0 in 4: up to 40",
+        "2 shows orders/0 led by 2 in 4, not before",
+    ];
     assert_events(&mut source, &moved).await;
 
     one.stop().await;
     assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.finish().await;
     let last = std::iter::from_fn(|| source.try_next()).last();
-    let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.event) else { panic!("the cost comes last") };
-    let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
-    assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");
-    assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
+    let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.event) else {
+        panic!("the cost comes last")
+    };
+    let ProbeSecond {
+        request_bytes,
+        response_bytes,
+        fast_ms,
+        ..
+    } = *cost;
+    assert!(
+        cost.requests.contains_key("Metadata")
+            && request_bytes > 0
+            && response_bytes > 0
+            && fast_ms > 0,
+        "{cost:?}"
+    );
+    assert!(
+        state
+            .lock()
+            .unwrap()
+            .requests
+            .iter()
+            .all(|(client_id, ..)| client_id == CLIENT_ID)
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -133,19 +208,29 @@ async fn a_probe_without_a_token_does_not_report_the_broker_as_down() {
     let broker = FakeBroker::start(1, 0, &state).await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     // One fails at once, and the other after longer than a broker may take.
-    for url in ["file:///no/such/token".to_owned(), format!("http://{}", silent.local_addr().unwrap())] {
+    for url in [
+        "file:///no/such/token".to_owned(),
+        format!("http://{}", silent.local_addr().unwrap()),
+    ] {
         let properties = format!(
-            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url={url}\n\
-             sasl.jaas.config=module required clientId='app' clientSecret='made-up';"
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.\
+             endpoint.url={url}\nsasl.jaas.config=module required clientId='app' \
+             clientSecret='made-up';"
         );
-        let clients = Security::of_client_properties(&properties, &|path: &str| std::fs::read(path)).unwrap();
+        let clients =
+            Security::of_client_properties(&properties, &|path: &str| std::fs::read(path)).unwrap();
         let (events, mut source) = sink(&clock);
-        let config = ProbeConfig { clients, ..config(vec![node(1, Some(broker.host_port()))], events) };
+        let config = ProbeConfig {
+            clients,
+            ..config(vec![node(1, Some(broker.host_port()))], events)
+        };
         let (prober, work) = Prober::split(config, &clock);
         tokio::spawn(work);
         tokio::time::sleep(Duration::from_secs(6)).await;
         prober.finish().await;
-        let reports = Vec::from_iter(std::iter::from_fn(|| source.try_next()).filter_map(|timed| short(&timed.event)));
+        let reports = Vec::from_iter(
+            std::iter::from_fn(|| source.try_next()).filter_map(|timed| short(&timed.event)),
+        );
         assert!(reports.is_empty(), "{url}: {reports:?}");
     }
 }
@@ -159,14 +244,23 @@ async fn an_unresponsive_broker_has_only_one_request_in_flight() {
     let nodes = vec![node(1, Some(one.host_port()))];
     let (prober, work) = Prober::split(config(nodes, events), &clock);
     tokio::spawn(work);
-    let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
+    let all = [
+        "1 serves orders/0 in 3: up to 40",
+        "1 shows 1 brokers",
+        "1 shows orders with 1",
+        "1 shows orders/0 led by 1 in 3",
+    ];
     assert_events(&mut source, &all).await;
     one.freeze(true);
     prober.nudge().step_fired();
     assert_events(&mut source, &["1 shows nothing, not before"]).await;
     // Long enough for many more polls, if requests were abandoned.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
-    assert_eq!(state.lock().unwrap().connections, 1, "clients wait in the same queue");
+    assert_eq!(
+        state.lock().unwrap().connections,
+        1,
+        "clients wait in the same queue"
+    );
     one.freeze(false);
     let again = [
         "1 serves orders/0 in 3: up to 40",
@@ -195,8 +289,17 @@ async fn only_the_active_controller_is_queried_for_fetch_progress() {
     let two = FakeBroker::start(2, 0, &state).await;
     let (events, mut source) = sink(&clock);
     let probes = std::sync::Arc::new(ProbeState::new(Vec::new(), clock, events));
-    let controllers = [(BrokerId(1), one.host_port()), (BrokerId(2), two.host_port())].into();
-    let task = tokio::spawn(quorum::watch(std::sync::Arc::clone(&probes), controllers, CLIENT_ID.into(), Traffic::default()));
+    let controllers = [
+        (BrokerId(1), one.host_port()),
+        (BrokerId(2), two.host_port()),
+    ]
+    .into();
+    let task = tokio::spawn(quorum::watch(
+        std::sync::Arc::clone(&probes),
+        controllers,
+        CLIENT_ID.into(),
+        Traffic::default(),
+    ));
     let follow = |controller: Option<i32>| {
         probes.state().controller = controller.map(BrokerId);
         probes.changed.notify_waiters();
@@ -220,5 +323,7 @@ async fn a_dropped_prober_stops_polling() {
     drop(Prober::start(config(nodes, events), &clock).unwrap());
     // The stream ends when the thread drops its sender.
     let rest = async { while source.next().await.is_some() {} };
-    tokio::time::timeout(Duration::from_secs(20), rest).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(20), rest)
+        .await
+        .unwrap();
 }

@@ -1,7 +1,7 @@
 //! The controller's layers in ZooKeeper mode, as the same events that the metadata log gives.
 //!
-//! Offsets count the observed changes. A znode is visible only once its write is committed, and brokers fetch nothing: the controller
-//! sends them its changes.
+//! Offsets count the observed changes. A znode is visible only once its write is committed, and
+//! brokers fetch nothing: the controller sends them its changes.
 
 use std::sync::Arc;
 
@@ -13,10 +13,20 @@ use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, ZnodeScope};
 use crate::record::layer_events::ControllerImage;
 
 pub(super) async fn watch(shared: Arc<ProbeState>, servers: Vec<HostPort>) {
-    let scope = ZnodeScope { topics: Some(shared.watched().set.clone()), configs: true };
+    let scope = ZnodeScope {
+        topics: Some(shared.watched().set.clone()),
+        configs: true,
+    };
     let mut recorder = ZnodeRecorder::default();
-    zookeeper::follow(Ensemble { servers, chroot: String::new() }, scope, move |reading| recorder.observe(&shared, reading.as_deref()))
-        .await;
+    zookeeper::follow(
+        Ensemble {
+            servers,
+            chroot: String::new(),
+        },
+        scope,
+        move |reading| recorder.observe(&shared, reading.as_deref()),
+    )
+    .await;
 }
 
 #[derive(Default)]
@@ -30,20 +40,30 @@ struct ZnodeRecorder {
 impl ZnodeRecorder {
     fn observe(&mut self, shared: &ProbeState, reading: Result<&Metadata, &ReadError>) {
         let at = shared.clock.now();
-        let controller = reading.ok().and_then(|metadata| Some((metadata.controller()?, metadata.controller_epoch)));
+        let controller = reading
+            .ok()
+            .and_then(|metadata| Some((metadata.controller()?, metadata.controller_epoch)));
         if self.reported.replace(controller) != Some(controller) {
             let detail = match (reading, controller) {
                 (Err(error), _) => format!("ZooKeeper cannot be read: {error}"),
                 (Ok(_), None) => "/controller does not exist".to_owned(),
                 (Ok(_), Some(_)) => "owns /controller".to_owned(),
             };
-            shared.on_controller(at, controller.map(|(node, _)| node), controller.and_then(|(_, epoch)| epoch), &detail);
+            shared.on_controller(
+                at,
+                controller.map(|(node, _)| node),
+                controller.and_then(|(_, epoch)| epoch),
+                &detail,
+            );
         }
         if let Ok(metadata) = reading {
             match self.last.replace(metadata.clone()) {
                 Some(before) => self.record(shared, &before, metadata),
                 None => {
-                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &shared.watched().set) };
+                    let image = ControllerImage {
+                        controller: metadata.controller(),
+                        ..image_of(&metadata.image(), &shared.watched().set)
+                    };
                     shared.image(at, image, ImageReason::First);
                 }
             }
@@ -56,7 +76,9 @@ impl ZnodeRecorder {
         let epoch = after.controller_epoch.unwrap_or(LeaderEpoch(0));
         for (write, change) in zookeeper::changes(before, after) {
             self.offset += 1;
-            let written_us = write.map_or(shared.events.time_us(at), |write| us_from(&shared.clock, write.unix_ms, shared.events.origin()));
+            let written_us = write.map_or(shared.events.time_us(at), |write| {
+                us_from(&shared.clock, write.unix_ms, shared.events.origin())
+            });
             shared.record(at, (self.offset, epoch), written_us, &change);
         }
         shared.committed(at, self.offset + 1, None);
@@ -73,13 +95,28 @@ mod tests {
 
     fn summary(event: Event) -> String {
         match event {
-            Event::ControllerFollowed { node, detail, .. } => format!("{:?}: {detail}", node.map(|node| node.0)),
-            Event::ControllerImage(image) => format!("{} brokers, {} partitions", image.brokers.len(), image.partitions.len()),
-            Event::ControllerCommitted { high_watermark, .. } => format!("committed below {high_watermark}"),
+            Event::ControllerFollowed { node, detail, .. } => {
+                format!("{:?}: {detail}", node.map(|node| node.0))
+            }
+            Event::ControllerImage(image) => format!(
+                "{} brokers, {} partitions",
+                image.brokers.len(),
+                image.partitions.len()
+            ),
+            Event::ControllerCommitted { high_watermark, .. } => {
+                format!("committed below {high_watermark}")
+            }
             Event::ControllerRecord(record) => match record.change {
-                ControllerChange::BrokerChanged(state) if state.is_fenced => format!("{}: {} is fenced", record.offset, state.broker),
-                ControllerChange::ControllerElected { node } => format!("{}: {node} in epoch {}", record.offset, record.controller_epoch.0),
-                ControllerChange::PartitionChanged(state) => format!("{}: leader epoch {}", record.offset, state.leader_epoch.0),
+                ControllerChange::BrokerChanged(state) if state.is_fenced => {
+                    format!("{}: {} is fenced", record.offset, state.broker)
+                }
+                ControllerChange::ControllerElected { node } => format!(
+                    "{}: {node} in epoch {}",
+                    record.offset, record.controller_epoch.0
+                ),
+                ControllerChange::PartitionChanged(state) => {
+                    format!("{}: leader epoch {}", record.offset, state.leader_epoch.0)
+                }
                 other => panic!("{other:?}"),
             },
             other => panic!("{other:?}"),
@@ -93,12 +130,27 @@ mod tests {
         let shared = ProbeState::new(vec!["orders".into()], clock, events);
         let mut recorder = ZnodeRecorder::default();
         let healthy = Metadata::sample();
-        let expired = healthy.clone().delete("/brokers/ids/1").delete("/controller");
-        let elected = expired.clone().elect(30, 2, 8).state(31, 0, (2, 5), &[2, 3]);
-        for reading in [Ok(&healthy), Ok(&expired), Ok(&elected), Err(&ReadError::Disconnected), Err(&ReadError::NoQuorum), Ok(&elected)] {
+        let expired = healthy
+            .clone()
+            .delete("/brokers/ids/1")
+            .delete("/controller");
+        let elected = expired
+            .clone()
+            .elect(30, 2, 8)
+            .state(31, 0, (2, 5), &[2, 3]);
+        for reading in [
+            Ok(&healthy),
+            Ok(&expired),
+            Ok(&elected),
+            Err(&ReadError::Disconnected),
+            Err(&ReadError::NoQuorum),
+            Ok(&elected),
+        ] {
             recorder.observe(&shared, reading);
         }
-        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|timed| summary(timed.event)).collect();
+        let events: Vec<String> = std::iter::from_fn(|| source.try_next())
+            .map(|timed| summary(timed.event))
+            .collect();
         let expected = [
             "Some(1): owns /controller",
             "3 brokers, 3 partitions",

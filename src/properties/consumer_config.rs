@@ -1,4 +1,5 @@
-//! Consumer properties: which exist, what each engine calls them, and which combinations Kafka rejects. Pure.
+//! Consumer properties: which exist, what each engine calls them, and which combinations Kafka
+//! rejects. Pure.
 
 use std::collections::BTreeMap;
 
@@ -25,13 +26,25 @@ const BOOLEAN: Value = Word(&["true", "false"]);
 /// Placeholder for a librdkafka name that equals Java's.
 const SAME: &str = "=";
 
-/// Java's name, librdkafka's name and the values. An empty name means that the engine lacks the property. Plans may use either name.
+/// Java's name, librdkafka's name and the values. An empty name means that the engine lacks the
+/// property. Plans may use either name.
 const PROPERTIES: &[(&str, &str, Value)] = &[
     ("allow.auto.create.topics", SAME, BOOLEAN),
     ("auto.commit.interval.ms", SAME, AtLeast(0)),
-    ("auto.offset.reset", SAME, Word(&["earliest", "latest", "none"])),
+    (
+        "auto.offset.reset",
+        SAME,
+        Word(&["earliest", "latest", "none"]),
+    ),
     ("check.crcs", SAME, BOOLEAN),
-    ("client.dns.lookup", SAME, Word(&["use_all_dns_ips", "resolve_canonical_bootstrap_servers_only"])),
+    (
+        "client.dns.lookup",
+        SAME,
+        Word(&[
+            "use_all_dns_ips",
+            "resolve_canonical_bootstrap_servers_only",
+        ]),
+    ),
     ("client.rack", SAME, Text),
     ("connections.max.idle.ms", SAME, AtLeast(0)),
     ("default.api.timeout.ms", "", AtLeast(0)),
@@ -45,15 +58,31 @@ const PROPERTIES: &[(&str, &str, Value)] = &[
     ("group.protocol", SAME, Word(&["classic", "consumer"])),
     ("group.remote.assignor", SAME, Word(&["uniform", "range"])),
     (HEARTBEAT_INTERVAL, SAME, AtLeast(1)),
-    ("isolation.level", SAME, Word(&["read_committed", "read_uncommitted"])),
+    (
+        "isolation.level",
+        SAME,
+        Word(&["read_committed", "read_uncommitted"]),
+    ),
     ("max.partition.fetch.bytes", SAME, AtLeast(1)),
     ("max.poll.interval.ms", SAME, AtLeast(1)),
     ("max.poll.records", SAME, AtLeast(1)),
-    ("metadata.max.age.ms", "topic.metadata.refresh.interval.ms", AtLeast(0)),
+    (
+        "metadata.max.age.ms",
+        "topic.metadata.refresh.interval.ms",
+        AtLeast(0),
+    ),
     ("metadata.recovery.rebootstrap.trigger.ms", SAME, AtLeast(0)),
-    ("metadata.recovery.strategy", SAME, Word(&["rebootstrap", "none"])),
+    (
+        "metadata.recovery.strategy",
+        SAME,
+        Word(&["rebootstrap", "none"]),
+    ),
     (STRATEGY, SAME, Text),
-    ("receive.buffer.bytes", "socket.receive.buffer.bytes", AtLeast(1)),
+    (
+        "receive.buffer.bytes",
+        "socket.receive.buffer.bytes",
+        AtLeast(1),
+    ),
     ("reconnect.backoff.max.ms", SAME, AtLeast(0)),
     ("reconnect.backoff.ms", SAME, AtLeast(0)),
     ("request.timeout.ms", "socket.timeout.ms", AtLeast(10)),
@@ -78,7 +107,11 @@ const ASSIGNORS: [(&str, &str, &str); 4] = [
     ("range", "RangeAssignor", "range"),
     ("round-robin", "RoundRobinAssignor", "roundrobin"),
     ("sticky", "StickyAssignor", ""),
-    ("cooperative-sticky", "CooperativeStickyAssignor", "cooperative-sticky"),
+    (
+        "cooperative-sticky",
+        "CooperativeStickyAssignor",
+        "cooperative-sticky",
+    ),
 ];
 
 const ASSIGNOR_PACKAGE: &str = "org.apache.kafka.clients.consumer.";
@@ -92,33 +125,85 @@ pub(crate) struct Rejection {
 }
 
 fn rejection(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Rejection {
-    Rejection { key: key.to_owned(), message: message.into(), hint: hint.into() }
+    Rejection {
+        key: key.to_owned(),
+        message: message.into(),
+        hint: hint.into(),
+    }
 }
 
-/// A member's properties in its engine's names. An empty value leaves a property unset, so that a comparison can switch it off.
+/// A member's properties in its engine's names. An empty value leaves a property unset, so that a
+/// comparison can switch it off.
 pub(crate) fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
-    let set = group.config.keys().filter_map(|key| translate(key, group.property(key)?, group.engine).ok());
-    let mut config: BTreeMap<String, String> = set.map(|(key, value)| (key.to_owned(), value)).collect_tree();
-    config.entry("group.instance.id".to_owned()).and_modify(|prefix| *prefix += &format!("-{member}"));
-    config.insert("enable.auto.commit".to_owned(), (group.commit == Commit::Auto).to_string());
-    config.insert("isolation.level".to_owned(), if group.reads_committed() { "read_committed" } else { "read_uncommitted" }.to_owned());
+    let set = group
+        .config
+        .keys()
+        .filter_map(|key| translate(key, group.property(key)?, group.engine).ok());
+    let mut config: BTreeMap<String, String> = set
+        .map(|(key, value)| (key.to_owned(), value))
+        .collect_tree();
+    config
+        .entry("group.instance.id".to_owned())
+        .and_modify(|prefix| *prefix += &format!("-{member}"));
+    config.insert(
+        "enable.auto.commit".to_owned(),
+        (group.commit == Commit::Auto).to_string(),
+    );
+    config.insert(
+        "isolation.level".to_owned(),
+        if group.reads_committed() {
+            "read_committed"
+        } else {
+            "read_uncommitted"
+        }
+        .to_owned(),
+    );
     config
 }
 
 /// Everything that the engine, or brokers of this version and configuration, would reject.
-pub(crate) fn validate(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
-    let mut found: Vec<_> = group.config.iter().filter_map(|(key, value)| translate(key, value.trim(), group.engine).err()).collect();
+pub(crate) fn validate(
+    group: &GroupSpec,
+    kafka: &str,
+    brokers: &BTreeMap<String, String>,
+) -> Vec<Rejection> {
+    let mut found: Vec<_> = group
+        .config
+        .iter()
+        .filter_map(|(key, value)| translate(key, value.trim(), group.engine).err())
+        .collect();
     let is_auto = group.commit == Commit::Auto;
-    if group.property("enable.auto.commit").is_some_and(|value| value.eq_ignore_ascii_case("true") != is_auto) {
-        let message = format!("`enable.auto.commit` contradicts `commit = \"{}\"`", group.commit.name());
-        found.push(rejection("enable.auto.commit", message, "choose the mode with `commit`, such as `commit = \"sync\"`, or remove it"));
+    if group
+        .property("enable.auto.commit")
+        .is_some_and(|value| value.eq_ignore_ascii_case("true") != is_auto)
+    {
+        let message = format!(
+            "`enable.auto.commit` contradicts `commit = \"{}\"`",
+            group.commit.name()
+        );
+        found.push(rejection(
+            "enable.auto.commit",
+            message,
+            "choose the mode with `commit`, such as `commit = \"sync\"`, or remove it",
+        ));
     }
-    if group.property("group.instance.id").is_some_and(|id| id.contains(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c))) {
+    if group
+        .property("group.instance.id")
+        .is_some_and(|id| id.contains(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c)))
+    {
         let message = "`group.instance.id` may contain only letters, digits, `.`, `_` and `-`";
-        found.push(rejection("group.instance.id", message, "write a prefix such as \"pod\"; each member appends its number"));
+        found.push(rejection(
+            "group.instance.id",
+            message,
+            "write a prefix such as \"pod\"; each member appends its number",
+        ));
     }
     if group.commit == Commit::Transaction && !group.reads_committed() {
-        found.push(rejection("isolation.level", "exactly-once processing requires `read_committed`", "remove `isolation.level`"));
+        found.push(rejection(
+            "isolation.level",
+            "exactly-once processing requires `read_committed`",
+            "remove `isolation.level`",
+        ));
     }
     if group.uses_consumer_protocol() {
         found.extend(of_consumer_protocol(group, kafka));
@@ -130,21 +215,55 @@ pub(crate) fn validate(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String
 
 fn of_consumer_protocol(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
     let replaced = [
-        (SESSION_TIMEOUT, "set `group.consumer.session.timeout.ms` and `group.consumer.min.session.timeout.ms` in [cluster] `config`"),
-        (HEARTBEAT_INTERVAL, "set `group.consumer.heartbeat.interval.ms` and its `min` counterpart in [cluster] `config`"),
+        (
+            SESSION_TIMEOUT,
+            "set `group.consumer.session.timeout.ms` and `group.consumer.min.session.timeout.ms` \
+             in [cluster] `config`",
+        ),
+        (
+            HEARTBEAT_INTERVAL,
+            "set `group.consumer.heartbeat.interval.ms` and its `min` counterpart in [cluster] \
+             `config`",
+        ),
         (STRATEGY, "use `group.remote.assignor`"),
     ];
-    let set = replaced.into_iter().filter(|(key, _)| group.property(key).is_some());
+    let set = replaced
+        .into_iter()
+        .filter(|(key, _)| group.property(key).is_some());
     let too_old = kafka.starts_with("3.").then(|| {
-        let message = format!("`group.protocol` = \"consumer\" (KIP-848) requires Kafka 4.0 or later, not {kafka}");
-        rejection("group.protocol", message, "use \"classic\", or a newer Kafka version")
+        let message = format!(
+            "`group.protocol` = \"consumer\" (KIP-848) requires Kafka 4.0 or later, not {kafka}"
+        );
+        rejection(
+            "group.protocol",
+            message,
+            "use \"classic\", or a newer Kafka version",
+        )
     });
-    set.map(|(key, hint)| rejection(key, format!("`{key}` does not apply to the consumer protocol"), hint)).chain(too_old).collect()
+    set.map(|(key, hint)| {
+        rejection(
+            key,
+            format!("`{key}` does not apply to the consumer protocol"),
+            hint,
+        )
+    })
+    .chain(too_old)
+    .collect()
 }
 
 fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
-    let own = |key, default: i64| group.property(key).and_then(|value| value.parse().ok()).unwrap_or(default);
-    let limit = |key, default: i64| brokers.get(key).and_then(|value| value.trim().parse().ok()).unwrap_or(default);
+    let own = |key, default: i64| {
+        group
+            .property(key)
+            .and_then(|value| value.parse().ok())
+            .unwrap_or(default)
+    };
+    let limit = |key, default: i64| {
+        brokers
+            .get(key)
+            .and_then(|value| value.trim().parse().ok())
+            .unwrap_or(default)
+    };
     let session = own(SESSION_TIMEOUT, 45_000);
     let heartbeat = own(HEARTBEAT_INTERVAL, 3_000);
     let poll = own("max.poll.interval.ms", 300_000);
@@ -152,19 +271,41 @@ fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Reje
     let max = limit("group.max.session.timeout.ms", 1_800_000);
     let mut found = Vec::new();
     if !(min..=max).contains(&session) {
-        let hint = "change it, or set `group.min.session.timeout.ms` or `group.max.session.timeout.ms` in [cluster] `config`";
-        found.push(rejection(SESSION_TIMEOUT, format!("the brokers accept a `{SESSION_TIMEOUT}` of {min} to {max}, not {session}"), hint));
+        let hint = "change it, or set `group.min.session.timeout.ms` or \
+                    `group.max.session.timeout.ms` in [cluster] `config`";
+        found.push(rejection(
+            SESSION_TIMEOUT,
+            format!("the brokers accept a `{SESSION_TIMEOUT}` of {min} to {max}, not {session}"),
+            hint,
+        ));
     } else if heartbeat >= session {
-        let message = format!("`{HEARTBEAT_INTERVAL}` = {heartbeat} is not below `{SESSION_TIMEOUT}` = {session}");
-        found.push(rejection(HEARTBEAT_INTERVAL, message, "set it to a third of the session timeout"));
+        let message = format!(
+            "`{HEARTBEAT_INTERVAL}` = {heartbeat} is not below `{SESSION_TIMEOUT}` = {session}"
+        );
+        found.push(rejection(
+            HEARTBEAT_INTERVAL,
+            message,
+            "set it to a third of the session timeout",
+        ));
     }
     if group.engine == EngineKind::Librdkafka && poll < session {
-        let message = format!("librdkafka requires `max.poll.interval.ms` to be at least `{SESSION_TIMEOUT}` = {session}");
-        found.push(rejection("max.poll.interval.ms", message, "lower the session timeout, or use `engine = \"java\"`"));
+        let message = format!(
+            "librdkafka requires `max.poll.interval.ms` to be at least `{SESSION_TIMEOUT}` = \
+             {session}"
+        );
+        found.push(rejection(
+            "max.poll.interval.ms",
+            message,
+            "lower the session timeout, or use `engine = \"java\"`",
+        ));
     }
     if group.property("group.remote.assignor").is_some() {
         let hint = format!("set `group.protocol` = \"consumer\", or use `{STRATEGY}`");
-        found.push(rejection("group.remote.assignor", "`group.remote.assignor` does not apply to the classic protocol", hint));
+        found.push(rejection(
+            "group.remote.assignor",
+            "`group.remote.assignor` does not apply to the classic protocol",
+            hint,
+        ));
     }
     found
 }
@@ -175,7 +316,10 @@ pub(crate) fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v st
         "fetch.message.max.bytes" => "max.partition.fetch.bytes",
         "auto.commit.enable" => "enable.auto.commit",
         "sasl.mechanisms" => "sasl.mechanism",
-        _ => row(name).map(|(java, ..)| *java).filter(|java| !java.is_empty()).unwrap_or(name),
+        _ => row(name)
+            .map(|(java, ..)| *java)
+            .filter(|java| !java.is_empty())
+            .unwrap_or(name),
     };
     let value = match (name, value.to_ascii_lowercase().as_str()) {
         ("auto.offset.reset", "smallest" | "beginning") => "earliest",
@@ -197,12 +341,15 @@ pub(crate) fn invalid(key: &str, value: &str) -> Option<Rejection> {
 
 /// Why a property changes nothing for `[[consumers]]` with this engine.
 pub(crate) fn without_effect(key: &str, engine: ConsumerEngine) -> Option<&'static str> {
-    let is_of_groups =
-        key.starts_with("group.") || key.contains("commit") || [SESSION_TIMEOUT, HEARTBEAT_INTERVAL, STRATEGY].contains(&key);
+    let is_of_groups = key.starts_with("group.")
+        || key.contains("commit")
+        || [SESSION_TIMEOUT, HEARTBEAT_INTERVAL, STRATEGY].contains(&key);
     match engine {
         _ if is_of_groups => Some("these consumers commit no offsets, and join no consumer group"),
         _ if key == "auto.offset.reset" => Some("these consumers read every record of the run"),
-        ConsumerEngine::Native if !key.contains("fetch.") => Some("the native consumer has only the properties of Fetch requests"),
+        ConsumerEngine::Native if !key.contains("fetch.") => {
+            Some("the native consumer has only the properties of Fetch requests")
+        }
         _ => None,
     }
 }
@@ -212,14 +359,28 @@ pub(crate) fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {
 }
 
 fn row(key: &str) -> Option<&'static (&'static str, &'static str, Value)> {
-    PROPERTIES.iter().find(|(java, other, _)| key.len() > SAME.len() && (*java == key || *other == key))
+    PROPERTIES
+        .iter()
+        .find(|(java, other, _)| key.len() > SAME.len() && (*java == key || *other == key))
 }
 
-fn translate(key: &str, value: &str, engine: EngineKind) -> Result<(&'static str, String), Rejection> {
+fn translate(
+    key: &str,
+    value: &str,
+    engine: EngineKind,
+) -> Result<(&'static str, String), Rejection> {
     let &(java, other, kind) = row(key).ok_or_else(|| unknown(key))?;
-    let name = if engine == EngineKind::Java || other == SAME { java } else { other };
+    let name = if engine == EngineKind::Java || other == SAME {
+        java
+    } else {
+        other
+    };
     if name.is_empty() {
-        return Err(rejection(key, format!("the {} engine has no property `{key}`", engine.name()), "remove it, or use the other engine"));
+        return Err(rejection(
+            key,
+            format!("the {} engine has no property `{key}`", engine.name()),
+            "remove it, or use the other engine",
+        ));
     }
     let lower = value.to_ascii_lowercase();
     let value = match kind {
@@ -234,9 +395,20 @@ fn translate(key: &str, value: &str, engine: EngineKind) -> Result<(&'static str
                 "write the number without a unit",
             ));
         }
-        Word(_) if (key, lower.as_str(), engine) == ("auto.offset.reset", "none", EngineKind::Librdkafka) => "error".to_owned(),
+        Word(_)
+            if (key, lower.as_str(), engine)
+                == ("auto.offset.reset", "none", EngineKind::Librdkafka) =>
+        {
+            "error".to_owned()
+        }
         Word(words) if words.contains(&lower.as_str()) => lower,
-        Word(words) => return Err(rejection(key, format!("`{key}` cannot be \"{value}\""), format!("use {}", list(words)))),
+        Word(words) => {
+            return Err(rejection(
+                key,
+                format!("`{key}` cannot be \"{value}\""),
+                format!("use {}", list(words)),
+            ));
+        }
     };
     Ok((name, value))
 }
@@ -244,23 +416,45 @@ fn translate(key: &str, value: &str, engine: EngineKind) -> Result<(&'static str
 fn unknown(key: &str) -> Rejection {
     let owned = match key {
         _ if is_security(key) => Some("use `[cluster.security]`"),
-        _ => key.starts_with("transaction").then_some("use the group's `transaction` table"),
+        _ => key
+            .starts_with("transaction")
+            .then_some("use the group's `transaction` table"),
     };
     if let Some(hint) = owned {
         return rejection(key, format!("`{key}` cannot be set here"), hint);
     }
-    let names: Vec<&str> = PROPERTIES.iter().flat_map(|(java, other, _)| [*java, *other]).filter(|name| name.len() > SAME.len()).collect();
-    let hint = nearest(key, &names).map_or("use the Java consumer's property names".to_owned(), |near| format!("did you mean `{near}`?"));
-    rejection(key, format!("unknown or unsupported consumer property `{key}`"), hint)
+    let names: Vec<&str> = PROPERTIES
+        .iter()
+        .flat_map(|(java, other, _)| [*java, *other])
+        .filter(|name| name.len() > SAME.len())
+        .collect();
+    let hint = nearest(key, &names).map_or(
+        "use the Java consumer's property names".to_owned(),
+        |near| format!("did you mean `{near}`?"),
+    );
+    rejection(
+        key,
+        format!("unknown or unsupported consumer property `{key}`"),
+        hint,
+    )
 }
 
 fn assignors(value: &str, engine: EngineKind) -> Result<String, Rejection> {
     let one = |word: &str| {
         let word = word.trim().trim_start_matches(ASSIGNOR_PACKAGE);
         let is_word = |name: &str| !name.is_empty() && name.eq_ignore_ascii_case(word);
-        match ASSIGNORS.into_iter().find(|&names| <[&str; 3]>::from(names).into_iter().any(is_word)) {
-            None => Err(rejection(STRATEGY, format!("unknown assignor `{word}`"), format!("use {}", list(&ASSIGNORS.map(|row| row.0))))),
-            Some((_, class, _)) if engine == EngineKind::Java => Ok(format!("{ASSIGNOR_PACKAGE}{class}")),
+        match ASSIGNORS
+            .into_iter()
+            .find(|&names| <[&str; 3]>::from(names).into_iter().any(is_word))
+        {
+            None => Err(rejection(
+                STRATEGY,
+                format!("unknown assignor `{word}`"),
+                format!("use {}", list(&ASSIGNORS.map(|row| row.0))),
+            )),
+            Some((_, class, _)) if engine == EngineKind::Java => {
+                Ok(format!("{ASSIGNOR_PACKAGE}{class}"))
+            }
             Some((name, _, "")) => Err(rejection(
                 STRATEGY,
                 format!("librdkafka has no `{name}` assignor"),

@@ -1,5 +1,5 @@
-//! Merges `config` and `config-file` into one list of properties under their Java names. `producer_config` and `consumer_config` check the
-//! values of client properties afterwards.
+//! Merges `config` and `config-file` into one list of properties under their Java names.
+//! `producer_config` and `consumer_config` check the values of client properties afterwards.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::model::secret::holds_secret;
 use crate::model::{SecuritySpec, secret};
 use crate::ordering::CollectTree;
 
-/// The plan's `[[config-files]]` by path. Each property is as written in its file: `name=value`, or `name` if the value was left out.
+/// The plan's `[[config-files]]` by path. Each property is as written in its file: `name=value`, or
+/// `name` if the value was left out.
 #[derive(Debug)]
 pub(crate) struct Files(BTreeMap<String, Vec<Property>>);
 
@@ -22,34 +23,61 @@ impl Files {
             for entry in &lines {
                 match entry.key.parse::<u32>() {
                     Ok(line) => {
-                        let hint = "in a properties file, quotes and trailing comments are part of the value";
+                        let hint = "in a properties file, quotes and trailing comments are part \
+                                    of the value";
                         let hint = entry.value.contains(['"', '\'', '#']).then_some(hint);
-                        let origin = Origin { path: path.to_owned(), line: line as usize, text: secret::mask_text(&entry.value), hint };
+                        let origin = Origin {
+                            path: path.to_owned(),
+                            line: line as usize,
+                            text: secret::mask_text(&entry.value),
+                            hint,
+                        };
                         root.problems.set_origin(&entry.value_span, origin);
                     }
                     Err(_) => {
-                        let problem = Problem::error(entry.key_span.clone(), "this key must be a line number");
-                        root.problems.push(problem.hint("remove the [[config-files]] table; chaos writes it"));
+                        let problem = Problem::error(
+                            entry.key_span.clone(),
+                            "this key must be a line number",
+                        );
+                        root.problems.push(
+                            problem.hint("remove the [[config-files]] table; chaos writes it"),
+                        );
                     }
                 }
             }
             Some((path.to_owned(), lines))
         };
-        Self(root.tables("config-files").iter().filter_map(file).collect_tree())
+        Self(
+            root.tables("config-files")
+                .iter()
+                .filter_map(file)
+                .collect_tree(),
+        )
     }
 
     /// The properties of a section's `config-file`, each with whether it has its value.
     fn of(&self, fields: &Fields<'_>, scope: Scope) -> Vec<(Property, bool)> {
-        let Some(path) = fields.text("config-file") else { return Vec::new() };
+        let Some(path) = fields.text("config-file") else {
+            return Vec::new();
+        };
         let Some(lines) = self.0.get(path.value) else {
             let problem = Problem::error(path.span, format!("{} has not been read", path.value));
-            fields.problems.push(problem.hint("`config-file` requires a plan that is loaded from a file").absent());
+            fields.problems.push(
+                problem
+                    .hint("`config-file` requires a plan that is loaded from a file")
+                    .absent(),
+            );
             return Vec::new();
         };
         let property = |line: &Property| {
             let (name, value) = line.value.split_once('=').unwrap_or((&line.value, ""));
             let (key, value) = scope.canonical(name, value);
-            let property = Property { key, value, key_span: line.value_span.clone(), value_span: line.value_span.clone() };
+            let property = Property {
+                key,
+                value,
+                key_span: line.value_span.clone(),
+                value_span: line.value_span.clone(),
+            };
             (property, line.value.contains('='))
         };
         lines.iter().map(property).collect()
@@ -63,14 +91,24 @@ pub(crate) struct Context<'a> {
     pub(crate) security: Option<&'a SecuritySpec>,
 }
 
-/// The properties of a section that take effect. `config` overrides `config-file`, and in a file the last line wins.
+/// The properties of a section that take effect. `config` overrides `config-file`, and in a file
+/// the last line wins.
 pub(crate) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut by_name: BTreeMap<String, (Property, Source)> = BTreeMap::new();
-    let of_file = context.files.of(fields, scope).into_iter().map(|(property, has_value)| (property, Source::File { has_value }));
-    let of_plan = with_spellings(fields, "config", scope).into_iter().filter(|(property, written)| {
-        let problem = invalid_variable(property, written, scope, context.kafka);
-        problem.map(|problem| fields.problems.push(problem)).is_none()
-    });
+    let of_file = context
+        .files
+        .of(fields, scope)
+        .into_iter()
+        .map(|(property, has_value)| (property, Source::File { has_value }));
+    let of_plan =
+        with_spellings(fields, "config", scope)
+            .into_iter()
+            .filter(|(property, written)| {
+                let problem = invalid_variable(property, written, scope, context.kafka);
+                problem
+                    .map(|problem| fields.problems.push(problem))
+                    .is_none()
+            });
     for (property, source) in of_file.chain(of_plan.map(|(property, _)| (property, Source::Plan))) {
         by_name.insert(property.key.clone(), (property, source));
     }
@@ -80,12 +118,21 @@ pub(crate) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) ->
     }
     let applies = |(property, source): &(Property, Source)| {
         let is_client = scope != Scope::Broker;
-        if is_client && in_effect(&property.key, context.security).is_some_and(|value| value.eq_ignore_ascii_case(&property.value)) {
+        if is_client
+            && in_effect(&property.key, context.security)
+                .is_some_and(|value| value.eq_ignore_ascii_case(&property.value))
+        {
             return false;
         }
-        ignored(property, *source, scope, context).map(|problem| fields.problems.push(problem)).is_none()
+        ignored(property, *source, scope, context)
+            .map(|problem| fields.problems.push(problem))
+            .is_none()
     };
-    by_name.into_values().filter(applies).map(|(property, _)| property).collect()
+    by_name
+        .into_values()
+        .filter(applies)
+        .map(|(property, _)| property)
+        .collect()
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -96,7 +143,10 @@ enum Source {
 
 /// A table of properties in the plan, under their Java names.
 pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
-    with_spellings(fields, key, scope).into_iter().map(|(property, _)| property).collect()
+    with_spellings(fields, key, scope)
+        .into_iter()
+        .map(|(property, _)| property)
+        .collect()
 }
 
 /// Like `inline`, but also returns each name as written.
@@ -104,13 +154,26 @@ fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property
     let mut properties: Vec<(Property, String)> = Vec::new();
     let all = fields.config(key);
     if let Some(surplus) = all.get(PROPERTIES_MAX) {
-        fields.problems.push(Problem::error(surplus.key_span.clone(), format!("a table can have at most {PROPERTIES_MAX} properties")));
+        fields.problems.push(Problem::error(
+            surplus.key_span.clone(),
+            format!("a table can have at most {PROPERTIES_MAX} properties"),
+        ));
         return properties;
     }
     for written in all {
         let (key, value) = scope.canonical(&written.key, &written.value);
-        let mut new = (Property { key, value, ..written }, written.key);
-        let Some(kept) = properties.iter_mut().find(|(property, _)| property.key == new.0.key) else {
+        let mut new = (
+            Property {
+                key,
+                value,
+                ..written
+            },
+            written.key,
+        );
+        let Some(kept) = properties
+            .iter_mut()
+            .find(|(property, _)| property.key == new.0.key)
+        else {
             properties.push(new);
             continue;
         };
@@ -119,25 +182,45 @@ fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property
             std::mem::swap(kept, &mut new);
         }
         if kept.0.value != new.0.value {
-            let message = format!("this value of `{}` is ignored, because `{}` sets the same property", new.1, kept.1);
-            fields.problems.push(Problem::warning(new.0.key_span, message).hint("remove one of them"));
+            let message = format!(
+                "this value of `{}` is ignored, because `{}` sets the same property",
+                new.1, kept.1
+            );
+            fields
+                .problems
+                .push(Problem::warning(new.0.key_span, message).hint("remove one of them"));
         }
     }
     properties
 }
 
-/// A warning if a broker property that is written as an environment variable is a secret, or has a value that Kafka rejects. Such names
-/// had no effect in the first release, so its plans must still run, without the property.
-fn invalid_variable(property: &Property, written: &str, scope: Scope, kafka: &str) -> Option<Problem> {
+/// A warning if a broker property that is written as an environment variable is a secret, or has a
+/// value that Kafka rejects. Such names had no effect in the first release, so its plans must still
+/// run, without the property.
+fn invalid_variable(
+    property: &Property,
+    written: &str,
+    scope: Scope,
+    kafka: &str,
+) -> Option<Problem> {
     if scope != Scope::Broker || kafka.is_empty() || !is_variable(written) {
         return None;
     }
     if holds_secret(&property.key) {
-        let problem = Problem::warning(property.key_span.clone(), format!("`{written}` is ignored: a plan cannot set secrets"));
+        let problem = Problem::warning(
+            property.key_span.clone(),
+            format!("`{written}` is ignored: a plan cannot set secrets"),
+        );
         return Some(problem.hint("configure TLS and SASL with `[cluster.security]`"));
     }
     let (_, message, hint) = server_config::invalid(scope, &property.key, &property.value, kafka)?;
-    Some(Problem::warning(property.value_span.clone(), format!("`{written}` is ignored: {message}")).hint(hint))
+    Some(
+        Problem::warning(
+            property.value_span.clone(),
+            format!("`{written}` is ignored: {message}"),
+        )
+        .hint(hint),
+    )
 }
 
 /// The value that `[cluster.security]` gives this client property.
@@ -149,67 +232,121 @@ fn in_effect<'s>(name: &str, security: Option<&'s SecuritySpec>) -> Option<&'s s
     }
 }
 
-/// Why a property is ignored, if it is. Forbidden properties are kept, so that the section's own check rejects them.
-fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'_>) -> Option<Problem> {
+/// Why a property is ignored, if it is. Forbidden properties are kept, so that the section's own
+/// check rejects them.
+fn ignored(
+    property: &Property,
+    source: Source,
+    scope: Scope,
+    context: Context<'_>,
+) -> Option<Problem> {
     let name = property.key.as_str();
     let span = &property.key_span;
-    let note = |reason: &str| Some(Problem::note(span.clone(), format!("`{name}` is ignored: {reason}")));
-    let warning = |reason: &str, hint: &str| Some(Problem::warning(span.clone(), format!("`{name}` is ignored: {reason}")).hint(hint));
+    let note = |reason: &str| {
+        Some(Problem::note(
+            span.clone(),
+            format!("`{name}` is ignored: {reason}"),
+        ))
+    };
+    let warning = |reason: &str, hint: &str| {
+        Some(Problem::warning(span.clone(), format!("`{name}` is ignored: {reason}")).hint(hint))
+    };
     if let Some(reason) = scope.set_by_run(name) {
         return note(reason);
     }
     // A plan can misconfigure a producer on purpose, which the Java engine passes on.
     let is_passed_on = source == Source::Plan
-        && (scope == Scope::Broker || matches!(scope, Scope::Producer(_)) && producer_config::setting(name).is_some());
+        && (scope == Scope::Broker
+            || matches!(scope, Scope::Producer(_)) && producer_config::setting(name).is_some());
     if let Some(value) = in_effect(name, context.security)
         && scope != Scope::Broker
         && (context.security.is_some() || !is_passed_on)
     {
-        return warning(&format!("the cluster uses {value}"), "configure TLS and SASL with `[cluster.security]`");
+        return warning(
+            &format!("the cluster uses {value}"),
+            "configure TLS and SASL with `[cluster.security]`",
+        );
     }
     let Source::File { has_value } = source else {
-        return note("`[cluster.security]` sets TLS and SASL").filter(|_| is_security(name) && !is_passed_on && !secret::is_secret(name));
+        return note("`[cluster.security]` sets TLS and SASL")
+            .filter(|_| is_security(name) && !is_passed_on && !secret::is_secret(name));
     };
     if is_security(name) || secret::is_secret(name) {
         return note("security settings are not read from files; use `[cluster.security]`");
     }
     if scope != Scope::Broker && name.starts_with("transaction") {
-        return warning("transactions are not configured by properties", "use the group's `transaction` table");
+        return warning(
+            "transactions are not configured by properties",
+            "use the group's `transaction` table",
+        );
     }
     if scope == Scope::Broker && server_config::is_external(name) {
         return note("it is not read from files; set it in `config` if the brokers need it");
     }
     if let Some((message, hint)) = scope.unavailable(name, context.kafka) {
-        return Some(Problem::warning(span.clone(), message).label("ignored").hint(hint));
+        return Some(
+            Problem::warning(span.clone(), message)
+                .label("ignored")
+                .hint(hint),
+        );
     }
-    warning("its value was not read, because it may be a secret", "set it in `config` if it is needed").filter(|_| !has_value)
+    warning(
+        "its value was not read, because it may be a secret",
+        "set it in `config` if it is needed",
+    )
+    .filter(|_| !has_value)
 }
 
 /// A broker has about 300.
 const PROPERTIES_MAX: usize = 1_000;
 
-/// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
-/// without an error.
-pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
+/// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most
+/// the given severity. Returns those without an error.
+pub(crate) fn validated(
+    fields: &Fields<'_>,
+    mut properties: Vec<Property>,
+    scope: Scope,
+    kafka: &str,
+    worst: Severity,
+) -> Vec<Property> {
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;
     }
-    properties.retain(|Property { key, key_span, value, value_span }| {
-        if fields.problems.takes_warnings()
-            && let Some((message, hint)) = scope.unavailable(key, kafka)
-        {
-            fields.problems.push(Problem::warning(key_span.clone(), message).hint(hint));
-        }
-        let Some((severity, message, hint)) = server_config::invalid(scope, key, value, kafka) else { return true };
-        let is_error = severity == Severity::Error && worst == Severity::Error;
-        let problem = if is_error { Problem::error(value_span.clone(), message) } else { Problem::warning(value_span.clone(), message) };
-        fields.problems.push(problem.hint(hint));
-        !is_error
-    });
+    properties.retain(
+        |Property {
+             key,
+             key_span,
+             value,
+             value_span,
+         }| {
+            if fields.problems.takes_warnings()
+                && let Some((message, hint)) = scope.unavailable(key, kafka)
+            {
+                fields
+                    .problems
+                    .push(Problem::warning(key_span.clone(), message).hint(hint));
+            }
+            let Some((severity, message, hint)) = server_config::invalid(scope, key, value, kafka)
+            else {
+                return true;
+            };
+            let is_error = severity == Severity::Error && worst == Severity::Error;
+            let problem = if is_error {
+                Problem::error(value_span.clone(), message)
+            } else {
+                Problem::warning(value_span.clone(), message)
+            };
+            fields.problems.push(problem.hint(hint));
+            !is_error
+        },
+    );
     properties
 }
 
 pub(crate) fn values(properties: &[Property]) -> BTreeMap<String, String> {
-    properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect_tree()
+    properties
+        .iter()
+        .map(|property| (property.key.clone(), property.value.clone()))
+        .collect_tree()
 }

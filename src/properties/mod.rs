@@ -22,13 +22,39 @@ pub(crate) enum Scope {
 
 /// Client properties that a run sets itself, with the reason.
 pub(crate) const SET_FOR_CLIENTS: [(&[&str], &str); 7] = [
-    (&["bootstrap.servers", "metadata.broker.list"], "clients connect to the run's cluster"),
-    (&["client.id", "group.id"], "it is derived from the group's `name`"),
-    (&["key.serializer", "value.serializer"], "chaos generates the records; configure them with `record`"),
-    (&["key.deserializer", "value.deserializer"], "chaos reads records as bytes"),
-    (&["partitioner"], "every engine maps keys to partitions as the Java producer does"),
-    (&["enable.auto.offset.store", "enable.partition.eof"], "chaos tracks the offsets"),
-    (&["debug", "log_level", "statistics.interval.ms", "delivery.report.only.error"], "chaos sets it to measure the client"),
+    (
+        &["bootstrap.servers", "metadata.broker.list"],
+        "clients connect to the run's cluster",
+    ),
+    (
+        &["client.id", "group.id"],
+        "it is derived from the group's `name`",
+    ),
+    (
+        &["key.serializer", "value.serializer"],
+        "chaos generates the records; configure them with `record`",
+    ),
+    (
+        &["key.deserializer", "value.deserializer"],
+        "chaos reads records as bytes",
+    ),
+    (
+        &["partitioner"],
+        "every engine maps keys to partitions as the Java producer does",
+    ),
+    (
+        &["enable.auto.offset.store", "enable.partition.eof"],
+        "chaos tracks the offsets",
+    ),
+    (
+        &[
+            "debug",
+            "log_level",
+            "statistics.interval.ms",
+            "delivery.report.only.error",
+        ],
+        "chaos sets it to measure the client",
+    ),
 ];
 
 /// Whether a name is written as an environment variable, such as `KAFKA_NUM_IO_THREADS`.
@@ -36,24 +62,42 @@ pub(crate) fn is_variable(name: &str) -> bool {
     !name.contains(|c: char| c == '.' || c.is_lowercase())
 }
 
-/// The name in lower case with dots. An environment variable is translated as Kafka's container images do.
+/// The name in lower case with dots. An environment variable is translated as Kafka's container
+/// images do.
 pub(crate) fn dotted(name: &str) -> String {
     let name = name.trim();
     if !is_variable(name) {
         return name.to_lowercase();
     }
-    let name = name.strip_prefix("KAFKA_CFG_").or_else(|| name.strip_prefix("KAFKA_")).unwrap_or(name);
-    name.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
+    let name = name
+        .strip_prefix("KAFKA_CFG_")
+        .or_else(|| name.strip_prefix("KAFKA_"))
+        .unwrap_or(name);
+    name.to_lowercase()
+        .replace('_', ".")
+        .replace("...", "-")
+        .replace("..", "_")
 }
 
 pub(crate) fn is_security(name: &str) -> bool {
-    const PREFIXES: [&str; 9] =
-        ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca.", "listener.name.", "authorizer.", "principal.builder."];
-    PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || server_config::AUTHORIZER_PROPERTIES.contains(&name)
+    const PREFIXES: [&str; 9] = [
+        "security.",
+        "ssl.",
+        "sasl.",
+        "enable.ssl.",
+        "enable.sasl.",
+        "https.ca.",
+        "listener.name.",
+        "authorizer.",
+        "principal.builder.",
+    ];
+    PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || server_config::AUTHORIZER_PROPERTIES.contains(&name)
 }
 
 impl Scope {
-    /// The property under its Java name, with its value trimmed, in that name's unit and in Kafka's letter case.
+    /// The property under its Java name, with its value trimmed, in that name's unit and in Kafka's
+    /// letter case.
     pub(crate) fn canonical(self, name: &str, value: &str) -> (String, String) {
         let name = dotted(name);
         let value = value.trim();
@@ -63,11 +107,18 @@ impl Scope {
                 (name, value)
             }
             Self::Producer(engine) => {
-                let (name, value) = librdkafka_names::to_java(name.strip_prefix("producer.").unwrap_or(&name), value, engine);
+                let (name, value) = librdkafka_names::to_java(
+                    name.strip_prefix("producer.").unwrap_or(&name),
+                    value,
+                    engine,
+                );
                 (name.to_owned(), producer_config::respelled(name, value))
             }
             Self::Consumer(_) => {
-                let (name, value) = consumer_config::to_java(name.strip_prefix("consumer.").unwrap_or(&name), value);
+                let (name, value) = consumer_config::to_java(
+                    name.strip_prefix("consumer.").unwrap_or(&name),
+                    value,
+                );
                 (name.to_owned(), value.to_owned())
             }
         }
@@ -78,10 +129,16 @@ impl Scope {
         match (self, name) {
             (Self::Topic, _) => None,
             (Self::Broker, "heap.opts") => Some("`heap` in [cluster] sets the heap"),
-            (Self::Broker, "jvm.performance.opts") => Some("chaos chooses the JVM's options; add others with `KAFKA_OPTS`"),
-            (Self::Broker, _) => (RESERVED_PROPERTIES.contains(&name) || name == "security.inter.broker.protocol")
+            (Self::Broker, "jvm.performance.opts") => {
+                Some("chaos chooses the JVM's options; add others with `KAFKA_OPTS`")
+            }
+            (Self::Broker, _) => (RESERVED_PROPERTIES.contains(&name)
+                || name == "security.inter.broker.protocol")
                 .then_some("chaos derives it from the nodes and ports of each run"),
-            _ => SET_FOR_CLIENTS.iter().find(|(names, _)| names.contains(&name)).map(|(_, reason)| *reason),
+            _ => SET_FOR_CLIENTS
+                .iter()
+                .find(|(names, _)| names.contains(&name))
+                .map(|(_, reason)| *reason),
         }
     }
 
@@ -89,21 +146,30 @@ impl Scope {
     pub(crate) fn unavailable(self, name: &str, kafka: &str) -> Option<(String, String)> {
         match self {
             Self::Broker | Self::Topic => server_config::unavailable(self, name, kafka),
-            Self::Producer(engine) => producer_config::unavailable(name, engine).map(|finding| (finding.message, finding.hint)),
-            Self::Consumer(engine) => consumer_config::unavailable(name, engine).map(|rejection| (rejection.message, rejection.hint)),
+            Self::Producer(engine) => producer_config::unavailable(name, engine)
+                .map(|finding| (finding.message, finding.hint)),
+            Self::Consumer(engine) => consumer_config::unavailable(name, engine)
+                .map(|rejection| (rejection.message, rejection.hint)),
         }
     }
 }
 
-/// Whether any broker or client could use the value of this property from a file. No other value is read or stored.
+/// Whether any broker or client could use the value of this property from a file. No other value is
+/// read or stored.
 pub(crate) fn is_read_from_files(name: &str) -> bool {
     let engines = [EngineKind::Java, EngineKind::Librdkafka];
-    let mut scopes = engines.map(Scope::Producer).into_iter().chain(engines.map(Scope::Consumer)).chain([Scope::Broker]);
+    let mut scopes = engines
+        .map(Scope::Producer)
+        .into_iter()
+        .chain(engines.map(Scope::Consumer))
+        .chain([Scope::Broker]);
     scopes.any(|scope| {
         let (name, _) = scope.canonical(name, "");
         let exists = match scope {
             Scope::Broker | Scope::Topic => server_config::is_public(&name),
-            Scope::Producer(_) => producer_config::setting(&name).or_else(|| librdkafka_names::own(&name)).is_some(),
+            Scope::Producer(_) => producer_config::setting(&name)
+                .or_else(|| librdkafka_names::own(&name))
+                .is_some(),
             Scope::Consumer(_) => consumer_config::exists(&name),
         };
         let is_compared = matches!(name.as_str(), "security.protocol" | "sasl.mechanism");
@@ -120,20 +186,56 @@ mod tests {
         let native = Scope::Producer(EngineKind::Native);
         let librdkafka = Scope::Producer(EngineKind::Librdkafka);
         for (scope, written, expected) in [
-            (Scope::Broker, "KAFKA_NUM_IO_THREADS= 4 ", "num.io.threads=4"),
-            (Scope::Broker, "KAFKA_CFG_COMPRESSION_TYPE=ZSTD", "compression.type=zstd"),
+            (
+                Scope::Broker,
+                "KAFKA_NUM_IO_THREADS= 4 ",
+                "num.io.threads=4",
+            ),
+            (
+                Scope::Broker,
+                "KAFKA_CFG_COMPRESSION_TYPE=ZSTD",
+                "compression.type=zstd",
+            ),
             (Scope::Broker, "KAFKA_A___B__C_D=X", "a-b_c.d=X"),
-            (Scope::Broker, "KAFKA_PRODUCER_ID_EXPIRATION_MS=9", "producer.id.expiration.ms=9"),
-            (Scope::Topic, "cleanup.policy=Compact, DELETE", "cleanup.policy=compact,delete"),
-            (Scope::Topic, "message.timestamp.type=logappendtime", "message.timestamp.type=LogAppendTime"),
+            (
+                Scope::Broker,
+                "KAFKA_PRODUCER_ID_EXPIRATION_MS=9",
+                "producer.id.expiration.ms=9",
+            ),
+            (
+                Scope::Topic,
+                "cleanup.policy=Compact, DELETE",
+                "cleanup.policy=compact,delete",
+            ),
+            (
+                Scope::Topic,
+                "message.timestamp.type=logappendtime",
+                "message.timestamp.type=LogAppendTime",
+            ),
             (native, "KAFKA_PRODUCER_ACKS=ALL", "acks=all"),
             (native, "compression.codec=LZ4", "compression.type=lz4"),
-            (native, "message.timeout.ms=0", "delivery.timeout.ms=2147483647"),
+            (
+                native,
+                "message.timeout.ms=0",
+                "delivery.timeout.ms=2147483647",
+            ),
             (native, "socket.send.buffer.bytes=0", "send.buffer.bytes=-1"),
             (native, "queue.buffering.max.kbytes=2", "buffer.memory=2048"),
-            (librdkafka, "queue.buffering.max.kbytes=2", "queue.buffering.max.kbytes=2"),
-            (Scope::Consumer(EngineKind::Java), "fetch.wait.max.ms=5", "fetch.max.wait.ms=5"),
-            (Scope::Consumer(EngineKind::Java), "auto.offset.reset=Smallest", "auto.offset.reset=earliest"),
+            (
+                librdkafka,
+                "queue.buffering.max.kbytes=2",
+                "queue.buffering.max.kbytes=2",
+            ),
+            (
+                Scope::Consumer(EngineKind::Java),
+                "fetch.wait.max.ms=5",
+                "fetch.max.wait.ms=5",
+            ),
+            (
+                Scope::Consumer(EngineKind::Java),
+                "auto.offset.reset=Smallest",
+                "auto.offset.reset=earliest",
+            ),
         ] {
             let (name, value) = written.split_once('=').unwrap();
             let (name, value) = scope.canonical(name, value);

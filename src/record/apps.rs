@@ -1,6 +1,7 @@
 //! Observations of applications, and of groups behind the protocol-aware proxy.
 //!
-//! An application also writes the events of a producer group, under its own name. Its reads are a second group, named by [`reader_of`].
+//! An application also writes the events of a producer group, under its own name. Its reads are a
+//! second group, named by [`reader_of`].
 
 mod counts;
 mod progress;
@@ -10,7 +11,9 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 pub(crate) use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;
-use crate::ids::{AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
+use crate::ids::{
+    AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition,
+};
 use crate::masking::Masked;
 
 pub(crate) const APP_ENGINE: &str = "app";
@@ -99,7 +102,8 @@ pub(crate) enum AppEvent {
         instance: u32,
         took_us: i64,
     },
-    /// A member has received its assignment again without a rebalance, as when it replaces a static member.
+    /// A member has received its assignment again without a rebalance, as when it replaces a static
+    /// member.
     Rejoined,
     /// It has joined a second group. Only the generations of the first are recorded.
     SecondGroup,
@@ -150,7 +154,8 @@ pub(crate) enum AppEvent {
         #[serde(default, skip_serializing_if = "is_default")]
         is_late: bool,
     },
-    /// An instance lost its connection to its transaction coordinator this long ago, and has reached one again now or not at all.
+    /// An instance lost its connection to its transaction coordinator this long ago, and has
+    /// reached one again now or not at all.
     CoordinatorLost {
         node: BrokerId,
         for_us: i64,
@@ -159,7 +164,8 @@ pub(crate) enum AppEvent {
     LongTransaction {
         for_us: i64,
     },
-    /// Acknowledged records of transactions that did not commit, and of those whose commit got no response.
+    /// Acknowledged records of transactions that did not commit, and of those whose commit got no
+    /// response.
     Uncommitted {
         records: u64,
         #[serde(default)]
@@ -170,11 +176,13 @@ pub(crate) enum AppEvent {
         for_us: i64,
     },
     Stall(Box<Stall>),
-    /// A writer is about to exit with 0, and has written nothing since its last error or lost connection.
+    /// A writer is about to exit with 0, and has written nothing since its last error or lost
+    /// connection.
     GaveUp {
         instance: u32,
     },
-    /// An instance is about to exit with 0, and has been served no Produce or Fetch request since this failure.
+    /// An instance is about to exit with 0, and has been served no Produce or Fetch request since
+    /// this failure.
     ExitedAfter {
         instance: u32,
         last: LastFailure,
@@ -186,7 +194,8 @@ pub(crate) enum AppEvent {
         /// The first line of the last series of errors, unless that was over before the stall.
         error: Option<Masked>,
     },
-    /// A commit moved the group's offset back, and the records were fetched again or the offset stayed there.
+    /// A commit moved the group's offset back, and the records were fetched again or the offset
+    /// stayed there.
     CommitRewound {
         instance: u32,
         partition: TopicPartition,
@@ -206,7 +215,8 @@ pub(crate) enum AppEvent {
         records: u64,
         error: String,
     },
-    /// An instance fetched these offsets after its last commit of a rebalance, and they are now fetched again.
+    /// An instance fetched these offsets after its last commit of a rebalance, and they are now
+    /// fetched again.
     Refetched {
         instance: u32,
         partition: TopicPartition,
@@ -246,7 +256,8 @@ pub(crate) enum AppEvent {
         /// The end of the run stopped it, and not a step or a rule.
         is_at_end: bool,
     },
-    /// The problem has lasted this long and is over, or with 0, has just failed a request or a connection.
+    /// The problem has lasted this long and is over, or with 0, has just failed a request or a
+    /// connection.
     Problem {
         instance: u32,
         node: BrokerId,
@@ -263,12 +274,14 @@ pub(crate) enum AppEvent {
         #[serde(default, skip_serializing_if = "is_default")]
         is_to_end: bool,
     },
-    /// An instance has committed offsets although one of its writes had been unacknowledged for this long.
+    /// An instance has committed offsets although one of its writes had been unacknowledged for
+    /// this long.
     CommittedUnacknowledged {
         instance: u32,
         for_us: i64,
     },
-    /// A broker has throttled a request of this API, and reads no other from that connection for this long. Only before 1.1.0.
+    /// A broker has throttled a request of this API, and reads no other from that connection for
+    /// this long. Only before 1.1.0.
     Throttled {
         api: i16,
         node: BrokerId,
@@ -280,7 +293,8 @@ pub(crate) enum AppEvent {
         node: BrokerId,
         what: AccessEvent,
     },
-    /// An instance gave up a request after this many attempts in this time, each of which followed the last failure at once.
+    /// An instance gave up a request after this many attempts in this time, each of which followed
+    /// the last failure at once.
     RetriedWithoutBackoff {
         instance: u32,
         api: String,
@@ -288,7 +302,8 @@ pub(crate) enum AppEvent {
         attempts: u32,
         for_us: i64,
     },
-    /// It has connected to the bootstrap address of this broker. Repetitions within a second are left out.
+    /// It has connected to the bootstrap address of this broker. Repetitions within a second are
+    /// left out.
     Bootstrapped {
         node: BrokerId,
     },
@@ -303,14 +318,16 @@ pub(crate) enum AppEvent {
     TransactionalId {
         id: String,
     },
-    /// The process of an open transaction ended this long ago, and neither a successor nor the timeout has ended that transaction.
+    /// The process of an open transaction ended this long ago, and neither a successor nor the
+    /// timeout has ended that transaction.
     TransactionLeftOpen {
         instance: u32,
         id: String,
         partitions: Vec<TopicPartition>,
         for_us: i64,
     },
-    /// The run waits no longer, and an open transaction has hidden these offsets from the application since before the planned end.
+    /// The run waits no longer, and an open transaction has hidden these offsets from the
+    /// application since before the planned end.
     BehindTransaction {
         partition: TopicPartition,
         offsets: u64,
@@ -322,7 +339,12 @@ pub(crate) enum AppEvent {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ConnectionProblem {
     /// The broker supports the versions from `lowest` to `highest`.
-    UnsupportedVersion { api: i16, version: i16, lowest: i16, highest: i16 },
+    UnsupportedVersion {
+        api: i16,
+        version: i16,
+        lowest: i16,
+        highest: i16,
+    },
     /// Between the proxy and the broker.
     Tls(String),
     /// With the error code.
@@ -357,7 +379,8 @@ pub(crate) struct Resources {
     pub(crate) threads: u64,
     /// `None`: they belong to another user.
     pub(crate) open_files: Option<u64>,
-    /// They have a file open for writing, or a TCP socket that does not lead to the proxy. Only the first run of a hunt looks for that.
+    /// They have a file open for writing, or a TCP socket that does not lead to the proxy. Only the
+    /// first run of a hunt looks for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) has_outside_state: Option<bool>,
 }
@@ -408,7 +431,10 @@ pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl AppEvent {
     pub(crate) fn of(self, app: &str) -> Event {
-        Event::App(Box::new(AppEnvelope { app: app.to_owned(), event: self }))
+        Event::App(Box::new(AppEnvelope {
+            app: app.to_owned(),
+            event: self,
+        }))
     }
 }
 
@@ -434,7 +460,8 @@ pub(crate) enum ProcessState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Exit {
     pub(crate) instance: u32,
-    /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
+    /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the
+    /// code is unknown.
     pub(crate) code: Option<i64>,
     pub(crate) is_planned: bool,
     /// The plan's `restart` has started the next process.

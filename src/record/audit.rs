@@ -63,7 +63,8 @@ pub(crate) struct EpochStart {
     pub(crate) start_offset: i64,
 }
 
-/// A producer's records on one partition: the outcomes that its client reported, compared with the log.
+/// A producer's records on one partition: the outcomes that its client reported, compared with the
+/// log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditPair {
     /// The group.
@@ -79,7 +80,8 @@ pub struct AuditPair {
     pub(crate) counts: AuditCounts,
 }
 
-/// Record counts by reported outcome and presence in the log. Except in `duplicated`, a record counts once, even if it has copies.
+/// Record counts by reported outcome and presence in the log. Except in `duplicated`, a record
+/// counts once, even if it has copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AuditCounts {
     /// Records that the client reported as written.
@@ -137,7 +139,8 @@ impl AuditCounts {
     }
 }
 
-/// Consecutive records of one producer that were acknowledged on a partition but are not in its log.
+/// Consecutive records of one producer that were acknowledged on a partition but are not in its
+/// log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostRecords {
     /// The group.
@@ -150,7 +153,8 @@ pub struct LostRecords {
     pub(crate) partition: PartitionIndex,
     /// The sequence number of the first.
     pub(crate) first_sequence: u32,
-    /// The sequence number of the last. Records in between that went to other partitions, or were not acknowledged, are not lost.
+    /// The sequence number of the last. Records in between that went to other partitions, or were
+    /// not acknowledged, are not lost.
     pub(crate) last_sequence: u32,
     /// The number of lost records.
     pub(crate) records: u64,
@@ -166,7 +170,8 @@ pub struct LostRecords {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "at", rename_all = "snake_case")]
 pub(crate) enum LostPlace {
-    /// At the start of a leader epoch: the new leader did not have them, and the other replicas truncated to this offset.
+    /// At the start of a leader epoch: the new leader did not have them, and the other replicas
+    /// truncated to this offset.
     LeaderChange {
         /// The epoch of the producer's preceding record, if there is one.
         epoch_before: Option<LeaderEpoch>,

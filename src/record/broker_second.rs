@@ -1,6 +1,7 @@
 //! Per-second metrics of one node, from the container engine and from the node's own responses.
 //!
-//! Totals are stored as read, and `files::brokers` computes the differences. A value that was not available in time is `None`.
+//! Totals are stored as read, and `files::brokers` computes the differences. A value that was not
+//! available in time is `None`.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,8 @@ pub struct BrokerSecond {
     pub(crate) second: i64,
     /// The node's ID.
     pub(crate) node: BrokerId,
-    /// `running`, `paused`, `disconnected`, `exited`, `not-started` or `absent`, as the container engine reports it.
+    /// `running`, `paused`, `disconnected`, `exited`, `not-started` or `absent`, as the container
+    /// engine reports it.
     pub(crate) state: Option<String>,
     /// Its resource usage. `None` for a node that is down.
     pub(crate) usage: Option<Usage>,
@@ -37,11 +39,13 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
-    /// The CPU time and the elapsed time since an earlier reading, in microseconds. `None` if either lacks the total, the total was reset,
-    /// or no time has passed.
+    /// The CPU time and the elapsed time since an earlier reading, in microseconds. `None` if
+    /// either lacks the total, the total was reset, or no time has passed.
     pub(crate) fn cpu_since(&self, before: &Self) -> Option<(u64, u64)> {
         let used_us = self.cpu_us_total?.checked_sub(before.cpu_us_total?)?;
-        let passed_us = u64::try_from(self.read_at_us.checked_sub(before.read_at_us)?).ok().filter(|passed| *passed > 0)?;
+        let passed_us = u64::try_from(self.read_at_us.checked_sub(before.read_at_us)?)
+            .ok()
+            .filter(|passed| *passed > 0)?;
         Some((used_us, passed_us))
     }
 }

@@ -1,4 +1,5 @@
-//! Emits many events at once, no faster than the writer takes them. Called by groups that have ended, and by the audit.
+//! Emits many events at once, no faster than the writer takes them. Called by groups that have
+//! ended, and by the audit.
 
 use std::time::Duration;
 
@@ -10,16 +11,29 @@ use crate::record::event::Event;
 
 const EVENTS_PER_BURST: usize = 512;
 
-/// A writer that is stuck for this long must not keep the run from ending. The sink counts the events that it then drops.
+/// A writer that is stuck for this long must not keep the run from ending. The sink counts the
+/// events that it then drops.
 const WRITER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Emits all of them. If the future is dropped while it waits, the rest are emitted at once, and the sink counts those that do not fit.
-pub(crate) async fn emit_all(sink: &EventSink, at: Moment, events: impl IntoIterator<Item = Event, IntoIter: Send>) {
-    let mut rest = Remaining { sink, at, events: events.into_iter().fuse() };
+/// Emits all of them. If the future is dropped while it waits, the rest are emitted at once, and
+/// the sink counts those that do not fit.
+pub(crate) async fn emit_all(
+    sink: &EventSink,
+    at: Moment,
+    events: impl IntoIterator<Item = Event, IntoIter: Send>,
+) {
+    let mut rest = Remaining {
+        sink,
+        at,
+        events: events.into_iter().fuse(),
+    };
     while rest.emit(EVENTS_PER_BURST) == EVENTS_PER_BURST {
         // Always pauses, so that other groups' records are sent on time.
         sleep(POLL_INTERVAL).await;
-        if timeout(WRITER_TIMEOUT, sink.until_backlog_within(16)).await.is_err() {
+        if timeout(WRITER_TIMEOUT, sink.until_backlog_within(16))
+            .await
+            .is_err()
+        {
             break;
         }
     }
@@ -59,8 +73,16 @@ mod tests {
     const ALL: usize = 5 * CAPACITY;
 
     async fn emit_many(events: EventSink) {
-        emit_all(&events, Moment(1), std::iter::repeat_with(|| Event::RunEnded { interrupted: None, cause: Default::default() }).take(ALL))
-            .await;
+        emit_all(
+            &events,
+            Moment(1),
+            std::iter::repeat_with(|| Event::RunEnded {
+                interrupted: None,
+                cause: Default::default(),
+            })
+            .take(ALL),
+        )
+        .await;
     }
 
     #[tokio::test(start_paused = true)]
@@ -82,13 +104,27 @@ mod tests {
     async fn a_stuck_writer_loses_events_and_they_are_counted() {
         let (events, mut source) = channel::channel(Moment(0), 0, CAPACITY);
         emit_many(events).await;
-        assert_eq!(source.try_next().unwrap().event, Event::EventsLost { count: (ALL - CAPACITY) as u64 });
+        assert_eq!(
+            source.try_next().unwrap().event,
+            Event::EventsLost {
+                count: (ALL - CAPACITY) as u64
+            }
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn events_that_an_interruption_cuts_off_are_counted() {
         let (events, mut source) = channel::channel(Moment(0), 0, CAPACITY);
-        assert!(timeout(WRITER_TIMEOUT / 2, emit_many(events)).await.is_err());
-        assert_eq!(source.try_next().unwrap().event, Event::EventsLost { count: (ALL - CAPACITY) as u64 });
+        assert!(
+            timeout(WRITER_TIMEOUT / 2, emit_many(events))
+                .await
+                .is_err()
+        );
+        assert_eq!(
+            source.try_next().unwrap().event,
+            Event::EventsLost {
+                count: (ALL - CAPACITY) as u64
+            }
+        );
     }
 }

@@ -1,7 +1,8 @@
-//! The bounded channel that carries events from engines, steps and phases, on any thread, to the writer in `run/`.
+//! The bounded channel that carries events from engines, steps and phases, on any thread, to the
+//! writer in `run/`.
 //!
-//! Emitting never blocks. When the channel is full, events are dropped and counted. The receiver reports the loss as an event, which makes
-//! the verdict UNKNOWN.
+//! Emitting never blocks. When the channel is full, events are dropped and counted. The receiver
+//! reports the loss as an event, which makes the verdict UNKNOWN.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -48,21 +49,36 @@ pub struct EventSource {
     worker: u32,
 }
 
-/// Creates an event channel. `origin` is the start of `steady`, which is known as soon as the load begins.
+/// Creates an event channel. `origin` is the start of `steady`, which is known as soon as the load
+/// begins.
 ///
 /// # Panics
 /// If `capacity` is zero.
 #[must_use]
 pub fn channel(origin: Moment, worker: u32, capacity: usize) -> (EventSink, EventSource) {
     let (writer, source) = Queue::new(worker, capacity);
-    (EventSink { writer, copy: None, origin, worker }, source)
+    (
+        EventSink {
+            writer,
+            copy: None,
+            origin,
+            worker,
+        },
+        source,
+    )
 }
 
 impl Queue {
     fn new(worker: u32, capacity: usize) -> (Self, EventSource) {
         let (tx, rx) = mpsc::channel(capacity);
         let lost = Arc::new(Lost::default());
-        (Self { tx, lost: Arc::clone(&lost) }, EventSource { rx, lost, worker })
+        (
+            Self {
+                tx,
+                lost: Arc::clone(&lost),
+            },
+            EventSource { rx, lost, worker },
+        )
     }
 
     fn push(&self, event: TimedEvent) {
@@ -74,12 +90,14 @@ impl Queue {
     }
 
     fn is_fuller_than(&self, share: usize) -> bool {
-        self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share && !self.tx.is_closed()
+        self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share
+            && !self.tx.is_closed()
     }
 }
 
 impl EventSink {
-    /// A second reader, which gets the events of this sink and of its later clones, even those that the writer has no room for.
+    /// A second reader, which gets the events of this sink and of its later clones, even those that
+    /// the writer has no room for.
     pub(crate) fn add_reader(&mut self, capacity: usize) -> EventSource {
         let (queue, source) = Queue::new(self.worker, capacity);
         self.copy = Some(queue);
@@ -93,10 +111,15 @@ impl EventSink {
 
     /// Emits an event whose time is already relative to the start of `steady`.
     pub(crate) fn emit_us(&self, time_us: i64, event: Event) {
-        self.push(TimedEvent { time_us, worker: self.worker, event });
+        self.push(TimedEvent {
+            time_us,
+            worker: self.worker,
+            event,
+        });
     }
 
-    /// The writer gets the event first, so that it is recorded before anything that the other reader does about it.
+    /// The writer gets the event first, so that it is recorded before anything that the other
+    /// reader does about it.
     fn push(&self, event: TimedEvent) {
         match &self.copy {
             Some(copy) if !copy.tx.is_closed() => {
@@ -109,10 +132,14 @@ impl EventSink {
 
     /// The same stream, for events about a worker.
     pub(crate) fn of_worker(&self, worker: u32) -> Self {
-        Self { worker, ..self.clone() }
+        Self {
+            worker,
+            ..self.clone()
+        }
     }
 
-    /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
+    /// Passes on a worker's event. It waits while the stream is half full, which leaves room for
+    /// the writers that never wait.
     pub(crate) async fn forward(&self, event: TimedEvent) {
         self.until_backlog_within(2).await;
         self.push(event);
@@ -120,12 +147,18 @@ impl EventSink {
 
     /// Waits until at most one in `share` of the channel's slots is in use, or the reader is gone.
     pub(super) async fn until_backlog_within(&self, share: usize) {
-        while self.writer.is_fuller_than(share) || self.copy.as_ref().is_some_and(|copy| copy.is_fuller_than(share)) {
+        while self.writer.is_fuller_than(share)
+            || self
+                .copy
+                .as_ref()
+                .is_some_and(|copy| copy.is_fuller_than(share))
+        {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Converts a moment to event time: microseconds since the start of `steady`, negative before it.
+    /// Converts a moment to event time: microseconds since the start of `steady`, negative before
+    /// it.
     pub(crate) fn time_us(&self, at: Moment) -> i64 {
         at.micros_from(self.origin)
     }
@@ -145,7 +178,8 @@ impl EventSource {
         self.rx.recv().await.or_else(|| self.take_loss())
     }
 
-    /// The next event, if one is queued. Drains the channel at the end of a run, when sinks may still exist.
+    /// The next event, if one is queued. Drains the channel at the end of a run, when sinks may
+    /// still exist.
     pub fn try_next(&mut self) -> Option<TimedEvent> {
         self.take_loss().or_else(|| self.rx.try_recv().ok())
     }
@@ -153,7 +187,11 @@ impl EventSource {
     fn take_loss(&self) -> Option<TimedEvent> {
         let count = self.lost.count.swap(0, Ordering::Acquire);
         let time_us = self.lost.last_us.load(Ordering::Relaxed);
-        (count > 0).then_some(TimedEvent { time_us, worker: self.worker, event: Event::EventsLost { count } })
+        (count > 0).then_some(TimedEvent {
+            time_us,
+            worker: self.worker,
+            event: Event::EventsLost { count },
+        })
     }
 }
 
@@ -163,7 +201,9 @@ mod tests {
     use crate::record::event::Phase;
 
     fn phase() -> Event {
-        Event::PhaseStarted { phase: Phase::Steady }
+        Event::PhaseStarted {
+            phase: Phase::Steady,
+        }
     }
 
     #[tokio::test]
@@ -171,7 +211,8 @@ mod tests {
         let origin = Moment(10_000_000);
         let (sink, mut source) = channel(origin, 3, 8);
         sink.emit(origin - Duration::from_secs(2), phase());
-        sink.clone().emit(origin + Duration::from_millis(5), phase());
+        sink.clone()
+            .emit(origin + Duration::from_millis(5), phase());
         drop(sink);
         let first = source.next().await.unwrap();
         assert_eq!((first.time_us, first.worker), (-2_000_000, 3));
@@ -186,7 +227,10 @@ mod tests {
             sink.emit_us(time_us, phase());
         }
         let event = source.next().await.unwrap();
-        assert_eq!((event.time_us, event.event), (4, Event::EventsLost { count: 3 }));
+        assert_eq!(
+            (event.time_us, event.event),
+            (4, Event::EventsLost { count: 3 })
+        );
         assert_eq!(source.next().await.unwrap().time_us, 0);
         assert_eq!(source.next().await.unwrap().time_us, 1);
         drop(sink);

@@ -24,18 +24,21 @@ pub struct ConsumerSecond {
     pub second: i64,
     /// Records received.
     pub records: u64,
-    /// Received records that have no latency, because they are damaged or carry no scheduled send time.
+    /// Received records that have no latency, because they are damaged or carry no scheduled send
+    /// time.
     pub undated: u64,
     /// Bytes received.
     pub(crate) bytes: u64,
-    /// The lag at the end of the second, from the leaders' latest responses. `None` if no leader has responded.
+    /// The lag at the end of the second, from the leaders' latest responses. `None` if no leader
+    /// has responded.
     pub(crate) behind: Option<u64>,
     /// Partitions without a known leader at the end of the second.
     pub(crate) without_leader: u64,
-    /// Error counts by kind: `connect`, `disconnected`, `timed_out`, `malformed`, `refused`, `unsendable`, `LOG_TRUNCATION`, or a numeric
-    /// error code.
+    /// Error counts by kind: `connect`, `disconnected`, `timed_out`, `malformed`, `refused`,
+    /// `unsendable`, `LOG_TRUNCATION`, or a numeric error code.
     pub errors: BTreeMap<String, u64>,
-    /// Latency from scheduled send time to arrival, in microseconds, as a base64 HDR V2-deflate histogram. Absent without records.
+    /// Latency from scheduled send time to arrival, in microseconds, as a base64 HDR V2-deflate
+    /// histogram. Absent without records.
     pub(crate) end_to_end: Option<String>,
     /// The exact maximum of that latency.
     pub(crate) end_to_end_max_us: u64,
@@ -48,7 +51,10 @@ impl ConsumerSecond {
     ///
     /// # Errors
     /// If it cannot be encoded.
-    pub(crate) fn put_times(&mut self, end_to_end: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_times(
+        &mut self,
+        end_to_end: &LatencyHistogram,
+    ) -> Result<(), HistogramError> {
         if !end_to_end.is_empty() {
             self.end_to_end = Some(end_to_end.encode()?);
             self.end_to_end_max_us = end_to_end.max_us();
@@ -62,6 +68,9 @@ impl ConsumerSecond {
     /// # Errors
     /// If the stored text is not a valid histogram.
     pub(crate) fn times(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
-        self.end_to_end.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.end_to_end_max_us))).transpose()
+        self.end_to_end
+            .as_ref()
+            .map(|text| LatencyHistogram::decode(text, Some(self.end_to_end_max_us)))
+            .transpose()
     }
 }

@@ -1,6 +1,8 @@
-//! The course of a run as typed values: what each step does and to what, and why the run ended early.
+//! The course of a run as typed values: what each step does and to what, and why the run ended
+//! early.
 //!
-//! The stored format has some of them in a [`RunEvent`] before the event that they belong to. `join` puts them together when it is read.
+//! The stored format has some of them in a [`RunEvent`] before the event that they belong to.
+//! `join` puts them together when it is read.
 
 use serde::{Deserialize, Serialize};
 
@@ -55,18 +57,21 @@ pub(crate) enum RunEvent {
     /// The same, for a check or a helper.
     Command(CommandResult),
     Load(LoadEvent),
-    /// A request of one of the user's programs was denied, or a service that it depends on has exited.
+    /// A request of one of the user's programs was denied, or a service that it depends on has
+    /// exited.
     ProgramWarning {
         text: Masked,
     },
-    /// The metadata log has these numbers of replicas and in-sync replicas for a partition that coordinators write to.
+    /// The metadata log has these numbers of replicas and in-sync replicas for a partition that
+    /// coordinators write to.
     InternalIsr {
         topic: InternalTopic,
         partition: u32,
         replicas: usize,
         isr: usize,
     },
-    /// A step was not confirmed in time, and processes had waited for a CPU in this share of the last 10 s.
+    /// A step was not confirmed in time, and processes had waited for a CPU in this share of the
+    /// last 10 s.
     CpuPressure {
         step: StepNumber,
         percent: u32,
@@ -76,7 +81,8 @@ pub(crate) enum RunEvent {
         samples: Vec<FollowerSample>,
     },
     Evidence(Box<Evidence>),
-    /// A broker that is down has lost its whole disk, or the ends of its logs that it had not flushed.
+    /// A broker that is down has lost its whole disk, or the ends of its logs that it had not
+    /// flushed.
     DataRemoved {
         node: BrokerId,
         is_whole_disk: bool,
@@ -97,7 +103,9 @@ pub(crate) struct Watched {
 impl Watched {
     /// A closed terminal is no request to end the watch.
     pub(crate) fn is_early(&self) -> bool {
-        self.ended_by.as_ref().is_some_and(|signal| self.planned_ms.is_some() || signal == "SIGHUP")
+        self.ended_by
+            .as_ref()
+            .is_some_and(|signal| self.planned_ms.is_some() || signal == "SIGHUP")
     }
 }
 
@@ -133,18 +141,24 @@ impl RunEvent {
     }
 
     pub(crate) fn of(event: &Event) -> Option<&Self> {
-        if let Event::Run(event) = event { Some(&event.event) } else { None }
+        if let Event::Run(event) = event {
+            Some(&event.event)
+        } else {
+            None
+        }
     }
 }
 
-/// What the verdict needs from the plan, besides its expectations. They hold even for a version that cannot read the plan's text.
+/// What the verdict needs from the plan, besides its expectations. They hold even for a version
+/// that cannot read the plan's text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Criteria {
     pub(crate) is_strict: bool,
     /// The applications that may exit.
     pub(crate) jobs: Vec<String>,
-    /// A program built the plan through the library of a release before 2.0.0, so its text need not be readable.
+    /// A program built the plan through the library of a release before 2.0.0, so its text need not
+    /// be readable.
     pub(crate) is_built_in_code: bool,
 }
 
@@ -203,18 +217,11 @@ pub enum Subject {
     /// The links from the step's first node to the others.
     NodeLinks,
     /// The links between clients and the step's nodes.
-    ClientLinks {
-        group: Option<String>,
-    },
+    ClientLinks { group: Option<String> },
     /// The requests and responses of clients behind the proxy.
-    Protocol {
-        group: Option<String>,
-    },
+    Protocol { group: Option<String> },
     /// The processes of a consumer group or application: one, or any of them.
-    Members {
-        group: String,
-        member: Option<u32>,
-    },
+    Members { group: String, member: Option<u32> },
     Topic {
         name: TopicName,
         change: TopicChange,
@@ -245,13 +252,17 @@ pub enum TopicChange {
 
 impl Subject {
     pub(crate) fn of_topic(name: &TopicName, change: TopicChange) -> Self {
-        Self::Topic { name: name.clone(), change }
+        Self::Topic {
+            name: name.clone(),
+            change,
+        }
     }
 
     /// Whether a repair of this subject ends a fault of the other.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::ClientLinks { group: None }, Self::ClientLinks { .. }) | (Self::Protocol { group: None }, Self::Protocol { .. }) => true,
+            (Self::ClientLinks { group: None }, Self::ClientLinks { .. })
+            | (Self::Protocol { group: None }, Self::Protocol { .. }) => true,
             _ => self == other,
         }
     }
@@ -260,13 +271,22 @@ impl Subject {
         matches!(self, Self::NodeLinks | Self::ClientLinks { .. })
     }
 
-    /// For client links and the protocol: the one group that is affected, if any. `None`: another subject.
+    /// For client links and the protocol: the one group that is affected, if any. `None`: another
+    /// subject.
     pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
-        if let Self::ClientLinks { group } | Self::Protocol { group } = self { Some(group.as_deref()) } else { None }
+        if let Self::ClientLinks { group } | Self::Protocol { group } = self {
+            Some(group.as_deref())
+        } else {
+            None
+        }
     }
 
     pub(crate) fn members(&self) -> Option<(&str, Option<u32>)> {
-        if let Self::Members { group, member } = self { Some((group, *member)) } else { None }
+        if let Self::Members { group, member } = self {
+            Some((group, *member))
+        } else {
+            None
+        }
     }
 
     /// The group whose members, links or permission the step acts on.
@@ -295,6 +315,14 @@ impl Subject {
     }
 
     pub(crate) fn deleted_topic(&self) -> Option<&TopicName> {
-        if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
+        if let Self::Topic {
+            name,
+            change: TopicChange::Delete | TopicChange::Recreate,
+        } = self
+        {
+            Some(name)
+        } else {
+            None
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! What a watch detects. It is recorded like a step, so that it gets an incident and its own metrics.
+//! What a watch detects. It is recorded like a step, so that it gets an incident and its own
+//! metrics.
 
 use super::course::{Effect, NodeEffect};
 
@@ -20,7 +21,9 @@ impl Detected {
     }
 
     pub(crate) fn named(action: &str) -> Option<Self> {
-        [Self::Down, Self::Unresponsive, Self::Up, Self::LeaderMove].into_iter().find(|kind| kind.name() == action)
+        [Self::Down, Self::Unresponsive, Self::Up, Self::LeaderMove]
+            .into_iter()
+            .find(|kind| kind.name() == action)
     }
 
     pub(crate) fn effect(self) -> Effect {

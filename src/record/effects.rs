@@ -1,4 +1,5 @@
-//! The results of flows, checks and helpers. Each is recorded as pending when the load starts, and again when it is known.
+//! The results of flows, checks and helpers. Each is recorded as pending when the load starts, and
+//! again when it is known.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +48,8 @@ pub(crate) struct AppTopics<'a> {
     pub(crate) outputs: &'a BTreeSet<TopicName>,
 }
 
-/// The applications whose records can reach a topic: its writers, the writers of their inputs, and so on.
+/// The applications whose records can reach a topic: its writers, the writers of their inputs, and
+/// so on.
 pub(crate) fn upstream_of<'a>(topic: &'a TopicName, apps: &[AppTopics<'a>]) -> BTreeSet<&'a str> {
     let mut upstream = BTreeSet::new();
     let mut topics = vec![topic];
@@ -63,7 +65,10 @@ pub(crate) fn upstream_of<'a>(topic: &'a TopicName, apps: &[AppTopics<'a>]) -> B
 
 impl FlowOutcome {
     pub(crate) fn unknown(why: impl std::fmt::Display) -> Self {
-        Self { unknown: vec![Masked::new(&why.to_string())], ..Self::default() }
+        Self {
+            unknown: vec![Masked::new(&why.to_string())],
+            ..Self::default()
+        }
     }
 }
 
@@ -95,8 +100,8 @@ pub(crate) struct FlowCounts {
     pub(crate) repeated_inputs: Option<u64>,
     /// Input records of `poison` steps, which need no output.
     pub(crate) poison: Option<u64>,
-    /// Inputs that do not meet the flow's condition and have no output, and those that have one. Both are absent without a condition.
-    /// The second is also absent if it is unknown.
+    /// Inputs that do not meet the flow's condition and have no output, and those that have one.
+    /// Both are absent without a condition. The second is also absent if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) filtered: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -126,10 +131,12 @@ pub(crate) enum FindingKind {
 pub(crate) struct FlowFinding {
     pub(crate) kind: FindingKind,
     pub(crate) count: u64,
-    /// The timestamps of the first and last input, or output if there is no input. `None`: a command's lines have none.
+    /// The timestamps of the first and last input, or output if there is no input. `None`: a
+    /// command's lines have none.
     pub(crate) first_ms: Option<i64>,
     pub(crate) last_ms: Option<i64>,
-    /// The timestamp of the last surplus output of duplicated inputs, unless the outputs have no time of their own.
+    /// The timestamp of the last surplus output of duplicated inputs, unless the outputs have no
+    /// time of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) repeated_ms: Option<i64>,
     pub(crate) examples: Vec<Example>,
@@ -165,6 +172,13 @@ pub(crate) struct CommandResult {
 impl CommandResult {
     pub(crate) fn unknown(kind: CommandKind, name: &str, why: impl std::fmt::Display) -> Self {
         let unknown = Some(why.to_string());
-        Self { kind, name: name.to_owned(), exit_code: None, was_stopped: false, unknown, last_output: Vec::new() }
+        Self {
+            kind,
+            name: name.to_owned(),
+            exit_code: None,
+            was_stopped: false,
+            unknown,
+            last_output: Vec::new(),
+        }
     }
 }

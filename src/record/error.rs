@@ -24,7 +24,8 @@ pub enum RecordError {
     },
     /// A file has reached its size limit.
     #[error(
-        "{} reached the size limit of {} GiB\n  shorten the run or use fewer producers and partitions; the data recorded so far is kept",
+        "{} reached the size limit of {} GiB\n  shorten the run or use fewer producers and \
+         partitions; the data recorded so far is kept",
         path.display(),
         bytes_max >> 30
     )]
@@ -77,7 +78,11 @@ pub enum RecordError {
         source: HistogramError,
     },
     /// A newer version of `chaos` wrote the file.
-    #[error("{} has format {found}, but this version of chaos supports format {FORMAT}\n  upgrade chaos to read it", path.display())]
+    #[error(
+        "{} has format {found}, but this version of chaos supports format {FORMAT}\n  upgrade \
+         chaos to read it",
+        path.display()
+    )]
     Format {
         /// The file.
         path: PathBuf,
@@ -90,12 +95,20 @@ impl RecordError {
     /// For `map_err` on input and output.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();
-        move |source| Self::Io { action, path, source }
+        move |source| Self::Io {
+            action,
+            path,
+            source,
+        }
     }
 
     /// For `map_err` on the histograms of a group's second.
     pub(super) fn histogram(group: &str, second: i64) -> impl Fn(HistogramError) -> Self + Copy {
-        move |source| Self::Histogram { group: group.to_owned(), second, source }
+        move |source| Self::Histogram {
+            group: group.to_owned(),
+            second,
+            source,
+        }
     }
 }
 
@@ -103,7 +116,8 @@ impl RecordError {
 fn fix(source: &io::Error) -> &'static str {
     match source.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            "\n  free some space, or choose another directory with --out; `chaos report` can read the data recorded so far"
+            "\n  free some space, or choose another directory with --out; `chaos report` can read \
+             the data recorded so far"
         }
         _ => "",
     }

@@ -1,4 +1,5 @@
-//! Totals of record and batch errors, by group, kind and code. These errors are measurements, not failures of this program.
+//! Totals of record and batch errors, by group, kind and code. These errors are measurements, not
+//! failures of this program.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,9 @@ impl ErrorKey {
 impl ErrorSum {
     /// The first message, without the outcome that `text` begins with.
     pub(crate) fn message(&self, key: &ErrorKey) -> &str {
-        self.text.get(key.outcome.len() + ": ".len()..).unwrap_or_default()
+        self.text
+            .get(key.outcome.len() + ": ".len()..)
+            .unwrap_or_default()
     }
 }
 
@@ -61,15 +64,59 @@ impl ErrorLedger {
     /// Adds an event. Returns whether it was an error.
     pub(crate) fn fold(&mut self, timed: &TimedEvent) -> bool {
         match &timed.event {
-            Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
-                let key = ErrorKey { group: group.clone(), outcome: outcome.clone(), kind: kind.clone(), code: *code };
+            Event::RecordErrors {
+                group,
+                outcome,
+                kind,
+                code,
+                text,
+                count,
+                first_us,
+                last_us,
+            } => {
+                let key = ErrorKey {
+                    group: group.clone(),
+                    outcome: outcome.clone(),
+                    kind: kind.clone(),
+                    code: *code,
+                };
                 let text = format!("{outcome}: {text}");
-                self.add(key, ErrorSum { count: *count, first_us: *first_us, last_us: *last_us, text });
+                self.add(
+                    key,
+                    ErrorSum {
+                        count: *count,
+                        first_us: *first_us,
+                        last_us: *last_us,
+                        text,
+                    },
+                );
             }
-            Event::BatchError { group, node, code, retried: true, topic, partition, .. } => {
-                let key = ErrorKey { group: group.clone(), outcome: String::new(), kind: RETRIED.to_owned(), code: Some(*code) };
-                let text = format!("retried; first occurred for {topic}/{partition} on node {node}");
-                self.add(key, ErrorSum { count: 1, first_us: timed.time_us, last_us: timed.time_us, text });
+            Event::BatchError {
+                group,
+                node,
+                code,
+                retried: true,
+                topic,
+                partition,
+                ..
+            } => {
+                let key = ErrorKey {
+                    group: group.clone(),
+                    outcome: String::new(),
+                    kind: RETRIED.to_owned(),
+                    code: Some(*code),
+                };
+                let text =
+                    format!("retried; first occurred for {topic}/{partition} on node {node}");
+                self.add(
+                    key,
+                    ErrorSum {
+                        count: 1,
+                        first_us: timed.time_us,
+                        last_us: timed.time_us,
+                        text,
+                    },
+                );
             }
             _ => return false,
         }
@@ -82,7 +129,10 @@ impl ErrorLedger {
     }
 
     fn add(&mut self, key: ErrorKey, more: ErrorSum) {
-        let sum = self.sums.entry(key).or_insert(ErrorSum { count: 0, ..more });
+        let sum = self
+            .sums
+            .entry(key)
+            .or_insert(ErrorSum { count: 0, ..more });
         sum.count += more.count;
         sum.first_us = sum.first_us.min(more.first_us);
         sum.last_us = sum.last_us.max(more.last_us);

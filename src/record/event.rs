@@ -1,15 +1,22 @@
-//! Events ("facts" in the API and file names): the append-only stream from which every file, metric and chart of a run is derived.
+//! Events ("facts" in the API and file names): the append-only stream from which every file, metric
+//! and chart of a run is derived.
 //!
-//! An event is an observation with its time and source; the conclusions about an application can be derived again from its history.
-//! `record::files` and `analyze` get the same result whether they read the stream live or from `facts.jsonl`.
+//! An event is an observation with its time and source; the conclusions about an application can be
+//! derived again from its history. `record::files` and `analyze` get the same result whether they
+//! read the stream live or from `facts.jsonl`.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName, UpdateVersion};
+use crate::ids::{
+    BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName,
+    UpdateVersion,
+};
 pub(crate) use crate::record::apps::AppEnvelope;
-pub(crate) use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, LostRecords};
+pub(crate) use crate::record::audit::{
+    AuditCounts, AuditEnded, AuditPair, AuditPartition, LostRecords,
+};
 use crate::record::broker_second::BrokerSecond;
 pub(crate) use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
 pub(crate) use crate::record::course::RunEnvelope;
@@ -44,7 +51,8 @@ pub struct TimedEvent {
 pub enum Event {
     /// The run and its plan. Always the first event.
     RunStarted(Box<RunStarted>),
-    /// One expectation of the plan, in plan order. Recording them lets the verdict be recomputed from the events alone.
+    /// One expectation of the plan, in plan order. Recording them lets the verdict be recomputed
+    /// from the events alone.
     Expected {
         /// The metric's name in plans.
         metric: String,
@@ -117,7 +125,8 @@ pub enum Event {
         /// Configured keys that have no effect in this engine, and other remarks for the reader.
         warnings: Vec<String>,
     },
-    /// A producer's startup milestones, up to its first acknowledged record, in microseconds since its construction.
+    /// A producer's startup milestones, up to its first acknowledged record, in microseconds since
+    /// its construction.
     FirstAck {
         /// The group.
         group: String,
@@ -129,7 +138,8 @@ pub enum Event {
         ready_us: Option<u64>,
         /// The first topic is in the metadata cache.
         metadata_us: Option<u64>,
-        /// The producer ID has arrived. `None` without idempotence, or if the engine does not report it.
+        /// The producer ID has arrived. `None` without idempotence, or if the engine does not
+        /// report it.
         producer_id_us: Option<u64>,
         /// The first record is acknowledged.
         ack_us: u64,
@@ -153,8 +163,9 @@ pub enum Event {
         group: String,
         /// The producer.
         producer: ProducerIndex,
-        /// The trigger: `start`, `new_topic`, `age`, `disconnect`, `produce_error`, `metadata_error`, `no_leader`, `rebootstrap` or
-        /// `producer_id`. [`UNKNOWN_REASON`] if the client does not report it.
+        /// The trigger: `start`, `new_topic`, `age`, `disconnect`, `produce_error`,
+        /// `metadata_error`, `no_leader`, `rebootstrap` or `producer_id`. [`UNKNOWN_REASON`] if the
+        /// client does not report it.
         reason: String,
         /// The error code behind `produce_error` and `metadata_error`.
         code: Option<i16>,
@@ -172,10 +183,12 @@ pub enum Event {
         node: BrokerId,
         /// The client's update version afterwards.
         update_version: UpdateVersion,
-        /// `updated`, `empty`, `disconnected`, `timed_out`, `rebootstrap_required`, `malformed`, or `unanswered` at the end of the run.
+        /// `updated`, `empty`, `disconnected`, `timed_out`, `rebootstrap_required`, `malformed`, or
+        /// `unanswered` at the end of the run.
         outcome: String,
     },
-    /// A topic's partition count changed in a producer's cache. For a third-party client, the change is seen at its next status report.
+    /// A topic's partition count changed in a producer's cache. For a third-party client, the
+    /// change is seen at its next status report.
     PartitionCount {
         /// The group.
         group: String,
@@ -214,8 +227,8 @@ pub enum Event {
         to: Option<BrokerId>,
         /// The new epoch.
         epoch: Option<LeaderEpoch>,
-        /// The node that reported it. If `update_version` is unchanged from the previous event, it came in a Produce response, not in
-        /// Metadata.
+        /// The node that reported it. If `update_version` is unchanged from the previous event, it
+        /// came in a Produce response, not in Metadata.
         node: Option<BrokerId>,
         /// The client's update version. A leader hint in a Produce response does not increment it.
         update_version: UpdateVersion,
@@ -235,7 +248,8 @@ pub enum Event {
         /// The new node.
         to: BrokerId,
     },
-    /// A producer's first acknowledged record on a partition after its cached leader or its route changed.
+    /// A producer's first acknowledged record on a partition after its cached leader or its route
+    /// changed.
     DeliveredAfterChange {
         /// The group.
         group: String,
@@ -264,8 +278,8 @@ pub enum Event {
         in_flight: u32,
         /// Whether a Metadata request was among them.
         metadata_in_flight: bool,
-        /// How long the connection had been connecting or waiting for its ApiVersions response, in microseconds. `None` if it had become
-        /// ready, or if not reported.
+        /// How long the connection had been connecting or waiting for its ApiVersions response, in
+        /// microseconds. `None` if it had become ready, or if not reported.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         not_ready_us: Option<u64>,
     },
@@ -297,8 +311,9 @@ pub enum Event {
         /// The number of records in the batch.
         records: u32,
     },
-    /// An interval without acknowledgements on a producer's partition: from the first record scheduled after the last acknowledgement until
-    /// the next one. Only intervals of at least [`GAP_MIN_US`] are recorded; `analyze` decides which are outages.
+    /// An interval without acknowledgements on a producer's partition: from the first record
+    /// scheduled after the last acknowledgement until the next one. Only intervals of at least
+    /// [`GAP_MIN_US`] are recorded; `analyze` decides which are outages.
     Gap {
         /// The group.
         group: String,
@@ -338,8 +353,9 @@ pub enum Event {
     RecordErrors {
         /// The group.
         group: String,
-        /// `failed` or `indeterminate`. `late_ok`, `late_failed` and `late_indeterminate` are outcomes that arrived after the sender had
-        /// stopped waiting. `early` is an outcome dated before the record was scheduled or sent, whose latency is recorded as 0.
+        /// `failed` or `indeterminate`. `late_ok`, `late_failed` and `late_indeterminate` are
+        /// outcomes that arrived after the sender had stopped waiting. `early` is an outcome dated
+        /// before the record was scheduled or sent, whose latency is recorded as 0.
         outcome: String,
         /// The Java client's exception class.
         kind: String,
@@ -373,8 +389,8 @@ pub enum Event {
         producer: ProducerIndex,
         /// Its record counts.
         totals: Totals,
-        /// Its Metadata requests by reason, including abandoned ones. Those without a reported reason are under [`UNKNOWN_REASON`]. `None`
-        /// if the client reports no count.
+        /// Its Metadata requests by reason, including abandoned ones. Those without a reported
+        /// reason are under [`UNKNOWN_REASON`]. `None` if the client reports no count.
         metadata_requests: Option<BTreeMap<String, u64>>,
         /// Time that its sends waited for metadata; `None`: unknown.
         blocked_metadata_us: Option<u64>,
@@ -400,7 +416,8 @@ pub enum Event {
         /// The time of the last response with a lower high watermark.
         not_before_us: Option<i64>,
     },
-    /// Recorded metadata log records were truncated, because a new active controller does not have them. An image without them follows.
+    /// Recorded metadata log records were truncated, because a new active controller does not have
+    /// them. An image without them follows.
     ControllerTruncated {
         /// The first truncated offset.
         end_offset: i64,
@@ -424,7 +441,8 @@ pub enum Event {
         is_voter: bool,
         /// Its log end offset.
         log_end_offset: i64,
-        /// The send time of the last request that showed it without those records, if there was one.
+        /// The send time of the last request that showed it without those records, if there was
+        /// one.
         not_before_us: Option<i64>,
     },
     /// A broker's Metadata response has changed.
@@ -432,7 +450,8 @@ pub enum Event {
     BrokerReported {
         /// The broker that was polled.
         node: BrokerId,
-        /// The send time of the previous request, which returned the old state or failed. `None` if this is the first.
+        /// The send time of the previous request, which returned the old state or failed. `None` if
+        /// this is the first.
         not_before_us: Option<i64>,
         /// The part of its metadata that changed.
         #[serde(rename = "shows")]
@@ -450,15 +469,16 @@ pub enum Event {
         leader_epoch: LeaderEpoch,
         /// The send time of the previous request with this epoch, if there was one.
         not_before_us: Option<i64>,
-        /// The error code, such as 6 (NOT_LEADER_OR_FOLLOWER) or 74 (FENCED_LEADER_EPOCH); `None`: it serves.
+        /// The error code, such as 6 (NOT_LEADER_OR_FOLLOWER) or 74 (FENCED_LEADER_EPOCH); `None`:
+        /// it serves.
         error: Option<i16>,
         /// First offset that consumers cannot read yet.
         high_watermark: Option<i64>,
     },
     /// The probes' overhead in one second.
     ProbeSecond(Box<ProbeSecond>),
-    /// The proxy could not accept or forward client connections, because this process ran out of file descriptors. The brokers are not at
-    /// fault.
+    /// The proxy could not accept or forward client connections, because this process ran out of
+    /// file descriptors. The brokers are not at fault.
     #[serde(rename = "relay_refused")]
     ProxyRefused {
         /// The number of connections.
@@ -502,4 +522,5 @@ pub(crate) const UNKNOWN_REASON: &str = "unknown";
 
 /// The shortest interval without acknowledgements that is recorded as a [`Event::Gap`].
 pub const GAP_MIN_US: i64 = 100_000;
-pub(crate) const GAP_MIN: std::time::Duration = std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());
+pub(crate) const GAP_MIN: std::time::Duration =
+    std::time::Duration::from_micros(GAP_MIN_US.unsigned_abs());

@@ -32,7 +32,14 @@ pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<EventText
     let gzip = !folder.join(EVENTS).exists() && folder.join(EVENTS_GZIP).exists();
     let path = folder.join(if gzip { EVENTS_GZIP } else { EVENTS });
     let file = File::open(&path).map_err(RecordError::io("open", &path))?;
-    Ok((path, BufReader::new(if gzip { EventText::Gzip(Box::new(MultiGzDecoder::new(file))) } else { EventText::Plain(file) })))
+    Ok((
+        path,
+        BufReader::new(if gzip {
+            EventText::Gzip(Box::new(MultiGzDecoder::new(file)))
+        } else {
+            EventText::Plain(file)
+        }),
+    ))
 }
 
 /// Iterates over the events of a run, in the order in which they were written.
@@ -53,7 +60,13 @@ impl EventReader {
     pub fn open(folder: &Path) -> Result<Self> {
         super::format::check_run(folder)?;
         let (path, lines) = open_events(folder)?;
-        Ok(Self { path, lines, line: 0, cut: false, details: PendingDetails::default() })
+        Ok(Self {
+            path,
+            lines,
+            line: 0,
+            cut: false,
+            details: PendingDetails::default(),
+        })
     }
 
     /// Whether the last line was incomplete. Valid once all events have been read.
@@ -83,7 +96,11 @@ impl EventReader {
                 self.cut = true;
                 Ok(None)
             }
-            Err(source) => Err(RecordError::BadEvent { path: self.path.clone(), line: self.line, source }),
+            Err(source) => Err(RecordError::BadEvent {
+                path: self.path.clone(),
+                line: self.line,
+                source,
+            }),
         }
     }
 }
@@ -124,7 +141,10 @@ mod tests {
         let mut files = Files::create(&RunFolder::exactly(folder.path()).unwrap(), true).unwrap();
         let read = || {
             let mut reader = EventReader::open(folder.path()).unwrap();
-            (reader.by_ref().map(Result::unwrap).count(), reader.was_cut())
+            (
+                reader.by_ref().map(Result::unwrap).count(),
+                reader.was_cut(),
+            )
         };
         let path = folder.path().join(EVENTS_GZIP);
         let mut sizes = Vec::new();
@@ -136,14 +156,28 @@ mod tests {
             assert_eq!(read(), (total, false));
             sizes.push(path.metadata().unwrap().len());
         }
-        assert!(sizes[0] < 1_000 && !folder.path().join(EVENTS).exists(), "{sizes:?}");
-        File::options().write(true).open(&path).unwrap().set_len(sizes[0] + 12).unwrap();
+        assert!(
+            sizes[0] < 1_000 && !folder.path().join(EVENTS).exists(),
+            "{sizes:?}"
+        );
+        File::options()
+            .write(true)
+            .open(&path)
+            .unwrap()
+            .set_len(sizes[0] + 12)
+            .unwrap();
         assert_eq!(read(), (1_000, true));
     }
 
     #[test]
     fn a_broken_line_in_the_middle_is_an_error_with_its_number() {
         let (events, _) = read(&format!("{LINE}\nnonsense\n{LINE}\n"));
-        assert!(events[1].as_ref().unwrap_err().to_string().contains("line 2: invalid event"));
+        assert!(
+            events[1]
+                .as_ref()
+                .unwrap_err()
+                .to_string()
+                .contains("line 2: invalid event")
+        );
     }
 }

@@ -1,6 +1,8 @@
-//! The observations that every kind of client reports in the same form, once a second, and the warnings in logs.
+//! The observations that every kind of client reports in the same form, once a second, and the
+//! warnings in logs.
 //!
-//! A client reports only what it can observe, so a missing signal proves nothing. `analyze::evidence` reads these events.
+//! A client reports only what it can observe, so a missing signal proves nothing.
+//! `analyze::evidence` reads these events.
 
 #[cfg(any(fuzzing, test))]
 pub(super) mod fuzz;
@@ -20,13 +22,15 @@ use crate::masking::Masked;
 /// A request counts as waiting after this time.
 pub(crate) const WAITING_AFTER: Duration = Duration::from_secs(1);
 
-/// The most observations of one source in one second, and the most of those that are kinds of log lines.
+/// The most observations of one source in one second, and the most of those that are kinds of log
+/// lines.
 const OBSERVATIONS_MAX: usize = 1_024;
 const LOG_KINDS_MAX: usize = 8;
 
 const TEXT_CHARS_MAX: usize = 1_000;
 
-/// What a source showed in one second. Several events can describe the same second, such as those of workers; they add up.
+/// What a source showed in one second. Several events can describe the same second, such as those
+/// of workers; they add up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Evidence {
     pub(crate) source: Source,
@@ -37,7 +41,8 @@ pub(crate) struct Evidence {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Source {
-    /// The clients or processes of a producer group, consumer, consumer group or application, by its name.
+    /// The clients or processes of a producer group, consumer, consumer group or application, by
+    /// its name.
     Client(String),
     /// The proxy's view of them.
     Wire(String),
@@ -65,13 +70,17 @@ pub(crate) struct Observation {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "signal", rename_all = "snake_case")]
 pub(crate) enum Signal {
-    /// Responses of any kind, with the longest round trip. That is 0 if the client reports only the count.
+    /// Responses of any kind, with the longest round trip. That is 0 if the client reports only the
+    /// count.
     Responses { api: Option<i16> },
-    /// Requests that have had no response for [`WAITING_AFTER`] at the end of the second, with the longest wait.
+    /// Requests that have had no response for [`WAITING_AFTER`] at the end of the second, with the
+    /// longest wait.
     Waiting { api: Option<i16> },
-    /// Requests whose connection ended after they had waited for [`WAITING_AFTER`], with the longest wait.
+    /// Requests whose connection ended after they had waited for [`WAITING_AFTER`], with the
+    /// longest wait.
     Unanswered { api: i16, by_client: bool },
-    /// Errors in responses, whether retried or not, with the broker's message. An error that is a step of the protocol is none.
+    /// Errors in responses, whether retried or not, with the broker's message. An error that is a
+    /// step of the protocol is none.
     Error { api: Option<i16>, code: i16 },
     /// Errors that the proxy put into responses.
     InjectedError { api: i16, code: i16 },
@@ -79,9 +88,11 @@ pub(crate) enum Signal {
     Throttled { api: Option<i16> },
     /// Connections that failed, with the client's message.
     Failed { stage: Stage },
-    /// Sends that waited for buffer memory or were rejected for lack of it. The node is the broker whose records hold most of it.
+    /// Sends that waited for buffer memory or were rejected for lack of it. The node is the broker
+    /// whose records hold most of it.
     BufferFull,
-    /// Fetch requests that went back to offsets which the client had already received. The text is the partition and the offset.
+    /// Fetch requests that went back to offsets which the client had already received. The text is
+    /// the partition and the offset.
     Refetched,
     /// The group's coordinator began to list this member.
     MemberJoined { member: String },
@@ -92,7 +103,9 @@ pub(crate) enum Signal {
 }
 
 /// Where a connection failed, the most specific first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(rename_all = "snake_case")]
 #[display(rename_all = "snake_case")]
 pub(crate) enum Stage {
@@ -121,9 +134,18 @@ pub(crate) struct Observations {
 }
 
 impl Observations {
-    /// Adds `count` occurrences. A negative node is a bootstrap address. `text` is called only until there is a message.
-    pub(crate) fn add(&mut self, signal: Signal, node: Option<BrokerId>, count: u64, longest: Duration, text: impl FnOnce() -> String) {
-        let is_protocol_step = matches!(signal, Signal::Error { api, code } if ErrorCode(code).is_protocol_step(api));
+    /// Adds `count` occurrences. A negative node is a bootstrap address. `text` is called only
+    /// until there is a message.
+    pub(crate) fn add(
+        &mut self,
+        signal: Signal,
+        node: Option<BrokerId>,
+        count: u64,
+        longest: Duration,
+        text: impl FnOnce() -> String,
+    ) {
+        let is_protocol_step =
+            matches!(signal, Signal::Error { api, code } if ErrorCode(code).is_protocol_step(api));
         let key = (signal, node.filter(|node| node.0 >= 0));
         if count == 0 || is_protocol_step || !self.has_room(&key) {
             return;
@@ -145,31 +167,63 @@ impl Observations {
 
     /// Adds what [`log::warning`] has found in a masked line.
     pub(crate) fn add_warning(&mut self, warning: String) {
-        self.add(Signal::Logged { kind: log::kind(&warning) }, None, 1, Duration::ZERO, || warning);
+        self.add(
+            Signal::Logged {
+                kind: log::kind(&warning),
+            },
+            None,
+            1,
+            Duration::ZERO,
+            || warning,
+        );
     }
 
     pub(crate) fn add_all(&mut self, all: impl IntoIterator<Item = Observation>) {
-        for Observation { signal, node, count, max_us, text } in all {
-            self.add(signal, node, count, Duration::from_micros(max_us), || text.into());
+        for Observation {
+            signal,
+            node,
+            count,
+            max_us,
+            text,
+        } in all
+        {
+            self.add(signal, node, count, Duration::from_micros(max_us), || {
+                text.into()
+            });
         }
     }
 
     /// Returns and forgets the observations so far.
     pub(crate) fn take_all(&mut self) -> Vec<Observation> {
-        let observation = |((signal, node), (count, max_us, text))| Observation { signal, node, count, max_us, text };
-        std::mem::take(&mut self.all).into_iter().map(observation).collect()
+        let observation = |((signal, node), (count, max_us, text))| Observation {
+            signal,
+            node,
+            count,
+            max_us,
+            text,
+        };
+        std::mem::take(&mut self.all)
+            .into_iter()
+            .map(observation)
+            .collect()
     }
 
     /// The same as an event's content. `None` if there are no observations.
     pub(crate) fn take(&mut self, source: Source, second: i64) -> Option<Evidence> {
         let observations = self.take_all();
-        (!observations.is_empty()).then_some(Evidence { source, second, observations })
+        (!observations.is_empty()).then_some(Evidence {
+            source,
+            second,
+            observations,
+        })
     }
 
     fn has_room(&self, key: &(Signal, Option<BrokerId>)) -> bool {
         let is_log = |signal: &Signal| matches!(signal, Signal::Logged { .. });
-        let has_room_for_log = || self.all.keys().filter(|(signal, _)| is_log(signal)).count() < LOG_KINDS_MAX;
-        (self.all.len() < OBSERVATIONS_MAX && (!is_log(&key.0) || has_room_for_log())) || self.all.contains_key(key)
+        let has_room_for_log =
+            || self.all.keys().filter(|(signal, _)| is_log(signal)).count() < LOG_KINDS_MAX;
+        (self.all.len() < OBSERVATIONS_MAX && (!is_log(&key.0) || has_room_for_log()))
+            || self.all.contains_key(key)
     }
 }
 

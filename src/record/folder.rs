@@ -1,4 +1,5 @@
-//! The results directory of one run, which is never shared with another. Only its owner can enter it.
+//! The results directory of one run, which is never shared with another. Only its owner can enter
+//! it.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -30,14 +31,19 @@ impl RunFolder {
         for attempt in 2..=SAME_SECOND_MAX {
             match create_private(&path) {
                 Ok(()) => return Ok(Self { path }),
-                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => path = root.join(format!("{name}-{attempt}")),
+                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
+                    path = root.join(format!("{name}-{attempt}"))
+                }
                 Err(e) => return Err(RecordError::io("create", &path)(e)),
             }
         }
-        Err(RecordError::FolderInUse { path: root.join(name) })
+        Err(RecordError::FolderInUse {
+            path: root.join(name),
+        })
     }
 
-    /// Uses exactly this directory (`--out DIR`), which must be empty or not exist. An existing one keeps its mode.
+    /// Uses exactly this directory (`--out DIR`), which must be empty or not exist. An existing one
+    /// keeps its mode.
     ///
     /// # Errors
     /// If it is not empty, or cannot be read or created.
@@ -52,9 +58,13 @@ impl RunFolder {
         }
         let mut entries = fs::read_dir(path).map_err(RecordError::io("read", path))?;
         if entries.next().is_some() {
-            return Err(RecordError::FolderInUse { path: path.to_path_buf() });
+            return Err(RecordError::FolderInUse {
+                path: path.to_path_buf(),
+            });
         }
-        Ok(Self { path: path.to_path_buf() })
+        Ok(Self {
+            path: path.to_path_buf(),
+        })
     }
 
     /// The directory's path.
@@ -68,7 +78,8 @@ impl RunFolder {
     }
 }
 
-/// Results quote applications and records, which can hold a secret in a form that masking does not recognise.
+/// Results quote applications and records, which can hold a secret in a form that masking does not
+/// recognise.
 fn create_private(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
@@ -76,7 +87,16 @@ fn create_private(path: &Path) -> io::Result<()> {
 /// A name that sorts by time and is valid on every file system.
 fn folder_name(started_at: SystemTime, plan: &str) -> String {
     let time = Timestamp::try_from(started_at).unwrap_or(Timestamp::UNIX_EPOCH);
-    let plan: String = plan.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') { c } else { '-' }).collect();
+    let plan: String = plan
+        .chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') {
+                c
+            } else {
+                '-'
+            }
+        })
+        .collect();
     format!("{}-{plan}", time.strftime("%Y-%m-%dT%H-%M-%SZ"))
 }
 
@@ -94,16 +114,26 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let at = UNIX_EPOCH + Duration::from_secs(STARTED_S);
         let first = RunFolder::create(root.path(), at, "my plan/x").unwrap();
-        assert_eq!(first.path().file_name().unwrap(), "2025-11-29T10-00-03Z-my-plan-x");
+        assert_eq!(
+            first.path().file_name().unwrap(),
+            "2025-11-29T10-00-03Z-my-plan-x"
+        );
         let second = RunFolder::create(root.path(), at, "my plan/x").unwrap();
-        assert_eq!(second.path().file_name().unwrap(), "2025-11-29T10-00-03Z-my-plan-x-2");
+        assert_eq!(
+            second.path().file_name().unwrap(),
+            "2025-11-29T10-00-03Z-my-plan-x-2"
+        );
     }
 
     #[test]
     fn a_new_folder_is_private_and_an_existing_one_keeps_its_mode() {
         let root = tempfile::tempdir().unwrap();
-        let mode = |folder: RunFolder| folder.path().metadata().unwrap().permissions().mode() & 0o777;
-        assert_eq!(mode(RunFolder::create(root.path(), UNIX_EPOCH, "plan").unwrap()), 0o700);
+        let mode =
+            |folder: RunFolder| folder.path().metadata().unwrap().permissions().mode() & 0o777;
+        assert_eq!(
+            mode(RunFolder::create(root.path(), UNIX_EPOCH, "plan").unwrap()),
+            0o700
+        );
         let path = root.path().join("a/b");
         assert_eq!(mode(RunFolder::exactly(&path).unwrap()), 0o700);
         fs::set_permissions(&path, fs::Permissions::from_mode(0o750)).unwrap();

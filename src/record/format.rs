@@ -1,4 +1,5 @@
-//! The format version of stored runs and comparisons. Readers check it before they parse anything else.
+//! The format version of stored runs and comparisons. Readers check it before they parse anything
+//! else.
 
 use std::fs;
 use std::io::BufRead;
@@ -25,11 +26,20 @@ pub(crate) fn unversioned() -> u32 {
 
 /// Rejects a run of a newer format. Missing and damaged files pass: their readers report them.
 pub(crate) fn check_run(folder: &Path) -> Result<()> {
-    let first_event = open_events(folder).ok().and_then(|(path, events)| Some((path, events.lines().next()?.ok()?)));
-    let run = fs::read_to_string(folder.join(RUN)).ok().map(|json| (folder.join(RUN), json));
+    let first_event = open_events(folder)
+        .ok()
+        .and_then(|(path, events)| Some((path, events.lines().next()?.ok()?)));
+    let run = fs::read_to_string(folder.join(RUN))
+        .ok()
+        .map(|json| (folder.join(RUN), json));
     for (path, json) in first_event.into_iter().chain(run) {
         match serde_json::from_str(&json) {
-            Ok(Versioned { format }) if format > FORMAT => return Err(RecordError::Format { path, found: format }),
+            Ok(Versioned { format }) if format > FORMAT => {
+                return Err(RecordError::Format {
+                    path,
+                    found: format,
+                });
+            }
             _ => {}
         }
     }

@@ -1,6 +1,7 @@
 //! The events of consumer groups and transactions.
 //!
-//! A *member* is a position in a group, and a *process* is one incarnation of a member, numbered from 0 in start order.
+//! A *member* is a position in a group, and a *process* is one incarnation of a member, numbered
+//! from 0 in start order.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +10,8 @@ use super::evidence::log;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::masking::Masked;
 
-/// An observation of a consumer group or of transactional producers. Read it through its serialised form.
+/// An observation of a consumer group or of transactional producers. Read it through its serialised
+/// form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupEnvelope {
     pub(crate) group: String,
@@ -56,7 +58,8 @@ pub(crate) enum GroupEvent {
     Left {
         process: usize,
     },
-    /// The session of a member ID has expired. In this period, another member of the same process was waiting for its partitions.
+    /// The session of a member ID has expired. In this period, another member of the same process
+    /// was waiting for its partitions.
     SessionExpired {
         process: usize,
         for_us: i64,
@@ -95,7 +98,10 @@ pub(crate) enum GroupEvent {
 
 impl GroupEvent {
     pub(crate) fn of(self, group: &str) -> Event {
-        Event::ConsumerGroup(Box::new(GroupEnvelope { group: group.to_owned(), event: self }))
+        Event::ConsumerGroup(Box::new(GroupEnvelope {
+            group: group.to_owned(),
+            event: self,
+        }))
     }
 }
 
@@ -133,7 +139,12 @@ pub(crate) enum FailureKind {
 impl MemberFailure {
     pub(crate) fn describe(&self, group: &str) -> String {
         // Its other lines are the events of the protocol.
-        let logged = Vec::from_iter(self.last_output.iter().filter(|line| !line.starts_with('{')).map(|line| log::message(line)));
+        let logged = Vec::from_iter(
+            self.last_output
+                .iter()
+                .filter(|line| !line.starts_with('{'))
+                .map(|line| log::message(line)),
+        );
         let output = match &logged[logged.len().saturating_sub(3)..] {
             [] => String::new(),
             lines => format!("; last output: {}", lines.join(" | ")),
@@ -169,7 +180,8 @@ pub(crate) struct Sample {
     pub(crate) two_owners: u64,
     pub(crate) commits: u64,
     pub(crate) commit_failures: u64,
-    /// The time that members were blocked in commits. Applications and runs before 1.1.0 do not report it.
+    /// The time that members were blocked in commits. Applications and runs before 1.1.0 do not
+    /// report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) commit_us: Option<u64>,
     /// Lines cut short by the end of their process.
@@ -213,7 +225,8 @@ pub(crate) enum AnomalyKind {
     AbortedSeen,
 }
 
-/// Records that the audit flagged. Offsets between the first and the last may be transaction markers.
+/// Records that the audit flagged. Offsets between the first and the last may be transaction
+/// markers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) kind: AnomalyKind,

@@ -1,12 +1,14 @@
 //! A latency histogram: HDR, in microseconds, with three significant digits and an exact maximum.
 //!
-//! The upper bound (600 s) is far above `delivery.timeout.ms`. A larger value is recorded as the bound and counted. Each interval needs a
-//! new histogram or a [`LatencyHistogram::reset`].
+//! The upper bound (600 s) is far above `delivery.timeout.ms`. A larger value is recorded as the
+//! bound and counted. Each interval needs a new histogram or a [`LatencyHistogram::reset`].
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hdrhistogram::Histogram;
-use hdrhistogram::serialization::{DeserializeError, Deserializer, Serializer, V2DeflateSerializeError, V2DeflateSerializer};
+use hdrhistogram::serialization::{
+    DeserializeError, Deserializer, Serializer, V2DeflateSerializeError, V2DeflateSerializer,
+};
 
 use crate::record::event::{GeneratorSecond, GroupSecond};
 
@@ -53,10 +55,18 @@ impl LatencyHistogram {
     /// # Panics
     /// Never: the bounds are constants that the library accepts.
     #[must_use]
-    #[allow(clippy::expect_used, reason = "the arguments are constants, and a test makes one")]
+    #[allow(
+        clippy::expect_used,
+        reason = "the arguments are constants, and a test makes one"
+    )]
     pub fn new() -> Self {
-        let counts = Histogram::new_with_bounds(1, BOUND_US, SIGNIFICANT_DIGITS).expect("constant bounds are valid");
-        Self { counts, max_us: 0, out_of_range: 0 }
+        let counts = Histogram::new_with_bounds(1, BOUND_US, SIGNIFICANT_DIGITS)
+            .expect("constant bounds are valid");
+        Self {
+            counts,
+            max_us: 0,
+            out_of_range: 0,
+        }
     }
 
     /// Counts one value.
@@ -93,7 +103,8 @@ impl LatencyHistogram {
         self.max_us
     }
 
-    /// How many values were above the bound since the last [`Self::reset`]; not part of the encoded form.
+    /// How many values were above the bound since the last [`Self::reset`]; not part of the encoded
+    /// form.
     pub(crate) fn out_of_range(&self) -> u64 {
         self.out_of_range
     }
@@ -107,7 +118,12 @@ impl LatencyHistogram {
 
     /// The recorded values with their counts, in ascending order, rounded down to three digits.
     pub(crate) fn values(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.counts.iter_recorded().map(|step| (self.counts.lowest_equivalent(step.value_iterated_to()), step.count_since_last_iteration()))
+        self.counts.iter_recorded().map(|step| {
+            (
+                self.counts.lowest_equivalent(step.value_iterated_to()),
+                step.count_since_last_iteration(),
+            )
+        })
     }
 
     /// Adds the values of another histogram.
@@ -120,7 +136,8 @@ impl LatencyHistogram {
         }
         // One second uses few of the thousands of counters, so adding only those is much cheaper.
         for value in other.counts.iter_recorded() {
-            self.counts.saturating_record_n(value.value_iterated_to(), value.count_at_value());
+            self.counts
+                .saturating_record_n(value.value_iterated_to(), value.count_at_value());
         }
         self.max_us = self.max_us.max(other.max_us);
         self.out_of_range += other.out_of_range;
@@ -144,7 +161,8 @@ impl LatencyHistogram {
         Ok(STANDARD.encode(bytes))
     }
 
-    /// Decodes the output of [`Self::encode`]. The exact maximum is stored separately; without it, the rounded one is used.
+    /// Decodes the output of [`Self::encode`]. The exact maximum is stored separately; without it,
+    /// the rounded one is used.
     ///
     /// # Errors
     /// If the text is not such a histogram.
@@ -155,19 +173,29 @@ impl LatencyHistogram {
             return Err(HistogramError::Bound);
         }
         let max_us = exact_max_us.unwrap_or_else(|| counts.max());
-        Ok(Self { counts, max_us, out_of_range: 0 })
+        Ok(Self {
+            counts,
+            max_us,
+            out_of_range: 0,
+        })
     }
 }
 
 impl GroupSecond {
-    /// Stores a histogram under its name, with its exact maximum; an empty one is left out. Adds its out-of-range count.
+    /// Stores a histogram under its name, with its exact maximum; an empty one is left out. Adds
+    /// its out-of-range count.
     ///
     /// # Errors
     /// As [`LatencyHistogram::encode`].
-    pub(crate) fn put_histogram(&mut self, name: &str, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_histogram(
+        &mut self,
+        name: &str,
+        histogram: &LatencyHistogram,
+    ) -> Result<(), HistogramError> {
         if !histogram.is_empty() {
             self.histograms.insert(name.to_owned(), histogram.encode()?);
-            self.histogram_max_us.insert(name.to_owned(), histogram.max_us());
+            self.histogram_max_us
+                .insert(name.to_owned(), histogram.max_us());
             self.out_of_range += histogram.out_of_range();
         }
         Ok(())
@@ -179,7 +207,10 @@ impl GroupSecond {
     /// As [`LatencyHistogram::decode`].
     pub fn histogram(&self, name: &str) -> Result<Option<LatencyHistogram>, HistogramError> {
         let max_us = self.histogram_max_us.get(name).copied();
-        self.histograms.get(name).map(|text| LatencyHistogram::decode(text, max_us)).transpose()
+        self.histograms
+            .get(name)
+            .map(|text| LatencyHistogram::decode(text, max_us))
+            .transpose()
     }
 }
 
@@ -188,7 +219,10 @@ impl GeneratorSecond {
     ///
     /// # Errors
     /// As [`LatencyHistogram::encode`].
-    pub(crate) fn put_lateness(&mut self, histogram: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_lateness(
+        &mut self,
+        histogram: &LatencyHistogram,
+    ) -> Result<(), HistogramError> {
         if !histogram.is_empty() {
             self.lateness = Some(histogram.encode()?);
             self.lateness_max_us = histogram.max_us();
@@ -223,7 +257,14 @@ mod tests {
     fn values_above_the_bound_are_clamped_and_counted() {
         let mut histogram = LatencyHistogram::new();
         histogram.record_n(BOUND_US + 1, 3);
-        assert_eq!((histogram.count(), histogram.out_of_range(), histogram.max_us()), (3, 3, BOUND_US + 1));
+        assert_eq!(
+            (
+                histogram.count(),
+                histogram.out_of_range(),
+                histogram.max_us()
+            ),
+            (3, 3, BOUND_US + 1)
+        );
         assert!(histogram.quantile_us(0.5).unwrap() >= BOUND_US);
     }
 
@@ -232,11 +273,15 @@ mod tests {
         let mut first = LatencyHistogram::new();
         first.record(1_001);
         first.record(70_003);
-        let mut merged = LatencyHistogram::decode(&first.encode().unwrap(), Some(first.max_us())).unwrap();
+        let mut merged =
+            LatencyHistogram::decode(&first.encode().unwrap(), Some(first.max_us())).unwrap();
         let mut second = LatencyHistogram::new();
         second.record_n(5, 2);
         merged.merge(&second).unwrap();
-        assert_eq!((merged.count(), merged.max_us(), merged.quantile_us(0.25)), (4, 70_003, Some(5)));
+        assert_eq!(
+            (merged.count(), merged.max_us(), merged.quantile_us(0.25)),
+            (4, 70_003, Some(5))
+        );
     }
 
     #[test]
@@ -250,30 +295,55 @@ mod tests {
             all.record_n(value_us, times);
             merged.merge(&one).unwrap();
         }
-        assert_eq!(merged.values().collect::<Vec<_>>(), all.values().collect::<Vec<_>>());
-        assert_eq!((merged.count(), merged.max_us(), merged.out_of_range()), (28, BOUND_US + 1, 7));
+        assert_eq!(
+            merged.values().collect::<Vec<_>>(),
+            all.values().collect::<Vec<_>>()
+        );
+        assert_eq!(
+            (merged.count(), merged.max_us(), merged.out_of_range()),
+            (28, BOUND_US + 1, 7)
+        );
     }
 
     #[test]
     fn merging_values_above_the_bound_is_rejected() {
-        let mut far = Histogram::<u32>::new_with_bounds(1, BOUND_US * 100, SIGNIFICANT_DIGITS).unwrap();
+        let mut far =
+            Histogram::<u32>::new_with_bounds(1, BOUND_US * 100, SIGNIFICANT_DIGITS).unwrap();
         far.record(BOUND_US * 50).unwrap();
-        let other = LatencyHistogram { counts: far, max_us: 0, out_of_range: 0 };
-        assert!(matches!(LatencyHistogram::new().merge(&other), Err(HistogramError::Bound)));
+        let other = LatencyHistogram {
+            counts: far,
+            max_us: 0,
+            out_of_range: 0,
+        };
+        assert!(matches!(
+            LatencyHistogram::new().merge(&other),
+            Err(HistogramError::Bound)
+        ));
     }
 
     #[test]
     fn text_that_is_not_a_histogram_is_rejected() {
-        assert!(matches!(LatencyHistogram::decode("*", None), Err(HistogramError::Base64(_))));
-        assert!(matches!(LatencyHistogram::decode("AAAA", None), Err(HistogramError::Decode(_))));
+        assert!(matches!(
+            LatencyHistogram::decode("*", None),
+            Err(HistogramError::Base64(_))
+        ));
+        assert!(matches!(
+            LatencyHistogram::decode("AAAA", None),
+            Err(HistogramError::Decode(_))
+        ));
     }
 
     #[test]
     fn a_histogram_with_another_bound_is_rejected() {
         let mut bytes = Vec::new();
         let foreign = Histogram::<u32>::new_with_bounds(1, 1_000_000, SIGNIFICANT_DIGITS).unwrap();
-        V2DeflateSerializer::new().serialize(&foreign, &mut bytes).unwrap();
-        assert!(matches!(LatencyHistogram::decode(&STANDARD.encode(bytes), None), Err(HistogramError::Bound)));
+        V2DeflateSerializer::new()
+            .serialize(&foreign, &mut bytes)
+            .unwrap();
+        assert!(matches!(
+            LatencyHistogram::decode(&STANDARD.encode(bytes), None),
+            Err(HistogramError::Bound)
+        ));
     }
 
     #[test]
@@ -284,7 +354,10 @@ mod tests {
         histogram.record(42);
         second.put_histogram("service_ok", &histogram).unwrap();
         assert_eq!(second.histograms.keys().collect::<Vec<_>>(), ["service_ok"]);
-        assert_eq!(second.histogram("service_ok").unwrap().unwrap().max_us(), 42);
+        assert_eq!(
+            second.histogram("service_ok").unwrap().unwrap().max_us(),
+            42
+        );
         assert!(second.histogram("service_bad").unwrap().is_none());
     }
 }

@@ -1,9 +1,10 @@
-//! Observations of the cluster's metadata layers: the KRaft metadata log, each node's copy of it, each broker's metadata, and each leader's
-//! readiness to serve.
+//! Observations of the cluster's metadata layers: the KRaft metadata log, each node's copy of it,
+//! each broker's metadata, and each leader's readiness to serve.
 //!
-//! `probe` emits these values inside events, which carry the source and time. The engines report the client layers (cache, route,
-//! delivery). Times are in microseconds since the start of `steady`, on this program's clock unless a field says otherwise. A value that
-//! was not obtained is absent, never 0.
+//! `probe` emits these values inside events, which carry the source and time. The engines report
+//! the client layers (cache, route, delivery). Times are in microseconds since the start of
+//! `steady`, on this program's clock unless a field says otherwise. A value that was not obtained
+//! is absent, never 0.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 
-/// A stage on the path from a change to the first record acknowledged after it. Variants are roughly in dependency order: a node may fetch
-/// a record before it is committed, and a leader may serve before clients know of it.
+/// A stage on the path from a change to the first record acknowledged after it. Variants are
+/// roughly in dependency order: a node may fetch a record before it is committed, and a leader may
+/// serve before clients know of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Layer {
@@ -57,8 +59,8 @@ pub struct ControllerRecord {
     pub(crate) offset: i64,
     /// Epoch of the active controller that wrote it.
     pub(crate) controller_epoch: LeaderEpoch,
-    /// When the active controller created its batch, by the controller's clock and to the millisecond. This precedes the wait for
-    /// `controller.quorum.append.linger.ms`.
+    /// When the active controller created its batch, by the controller's clock and to the
+    /// millisecond. This precedes the wait for `controller.quorum.append.linger.ms`.
     pub(crate) controller_time_us: i64,
     /// The change that it makes.
     #[serde(flatten)]
@@ -162,11 +164,13 @@ pub(crate) struct PartitionState {
     pub(crate) isr: Vec<BrokerId>,
     /// Eligible leader replicas (KIP-966): not in the ISR, but known to have all committed records.
     pub(crate) elr: Vec<BrokerId>,
-    /// Its leader was elected although it may lack committed records, and has not recovered from that yet.
+    /// Its leader was elected although it may lack committed records, and has not recovered from
+    /// that yet.
     pub(crate) is_unclean: bool,
 }
 
-/// The state of the metadata log at one offset, limited to the watched topics. Later changes follow as records.
+/// The state of the metadata log at one offset, limited to the watched topics. Later changes follow
+/// as records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControllerImage {
     /// The offset of the last record in the image.
@@ -179,8 +183,8 @@ pub struct ControllerImage {
     pub(crate) partitions: Vec<PartitionState>,
 }
 
-/// A part of a broker's Metadata response that differs from its previous one. All parts are emitted for its first response, and for the
-/// first after a failure. Broker lists are sorted by ID.
+/// A part of a broker's Metadata response that differs from its previous one. All parts are emitted
+/// for its first response, and for the first after a failure. Broker lists are sorted by ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "shows", rename_all = "snake_case")]
 pub enum BrokerReport {
@@ -188,7 +192,8 @@ pub enum BrokerReport {
     Nothing {
         /// A description of the failure.
         why: String,
-        /// It neither responded nor closed the connection. Stored as a preceding `RunEvent::BrokerTimedOut`.
+        /// It neither responded nor closed the connection. Stored as a preceding
+        /// `RunEvent::BrokerTimedOut`.
         #[serde(skip)]
         is_timeout: bool,
     },

@@ -13,32 +13,60 @@ use crate::ids::BrokerId;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(crate) enum LoadEvent {
-    /// The run is a load test. Other runs have only the `Produce` and `Fetch` events of throttled seconds.
+    /// The run is a load test. Other runs have only the `Produce` and `Fetch` events of throttled
+    /// seconds.
     Started,
     /// The Produce requests of a group in one second. Only the native engine counts `requests`.
-    Produce { group: String, second: i64, throttle_ms: u64, requests: ProduceCounts },
+    Produce {
+        group: String,
+        second: i64,
+        throttle_ms: u64,
+        requests: ProduceCounts,
+    },
     /// The Fetch responses of a consumer in one second.
-    Fetch { consumer: String, second: i64, throttle_ms: u64, last_arrival_us: Option<i64> },
+    Fetch {
+        consumer: String,
+        second: i64,
+        throttle_ms: u64,
+        last_arrival_us: Option<i64>,
+    },
     /// The clock ticks of all of this machine's cores in one second.
-    Machine { second: i64, busy_ticks: u64, all_ticks: u64 },
-    /// What one connection to each broker carried, in runs of 0.3.0. That does not show the capacity of a link.
+    Machine {
+        second: i64,
+        busy_ticks: u64,
+        all_ticks: u64,
+    },
+    /// What one connection to each broker carried, in runs of 0.3.0. That does not show the
+    /// capacity of a link.
     Link { bytes_per_second: Vec<u64> },
-    /// The seconds that are measured, in place of those that the plan implies. It precedes the events of any second that it adds.
+    /// The seconds that are measured, in place of those that the plan implies. It precedes the
+    /// events of any second that it adds.
     Window { from: i64, until: i64 },
     /// The limits and properties in force.
     Configured(Configuration),
     /// The round trips of ApiVersions requests beside the load.
-    RoundTrips { second: i64, node: BrokerId, times_us: Vec<u64> },
+    RoundTrips {
+        second: i64,
+        node: BrokerId,
+        times_us: Vec<u64>,
+    },
     /// The brokers that lacked records which another replica had [`FOLLOWER_DELAY`] earlier.
     Followers { second: i64, behind: Vec<BrokerId> },
     /// One response of a broker's Prometheus endpoint.
-    Metrics { node: BrokerId, sample: Box<BrokerMetrics> },
+    Metrics {
+        node: BrokerId,
+        sample: Box<BrokerMetrics>,
+    },
     /// After the load, for all brokers at the same time.
     LinkProbed { node: BrokerId, link: LinkProbe },
     /// A consumer begins to read topics that hold this many records.
     BacklogStarted { consumer: String, records: u64 },
     /// The consumer has caught up, with this many records and bytes of values read.
-    BacklogDrained { consumer: String, records: u64, bytes: u64 },
+    BacklogDrained {
+        consumer: String,
+        records: u64,
+        bytes: u64,
+    },
 }
 
 /// A healthy follower in the same region needs far less to fetch a batch.
@@ -49,7 +77,8 @@ pub(crate) const FOLLOWER_DELAY: Duration = Duration::from_millis(30);
 pub(crate) struct Configuration {
     /// Properties of the first topic as each broker applies them, and of that broker.
     pub(crate) properties: Vec<(BrokerId, BTreeMap<String, String>)>,
-    /// The quotas that can apply to the run's client IDs and user. Before 1.2.0, also those of other users.
+    /// The quotas that can apply to the run's client IDs and user. Before 1.2.0, also those of
+    /// other users.
     pub(crate) quotas: Vec<(String, f64)>,
     /// The CPU limits of the brokers' containers.
     pub(crate) broker_cpus: Vec<(BrokerId, f64)>,
@@ -60,7 +89,8 @@ pub(crate) struct Configuration {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LinkProbe {
     pub(crate) idle_round_trip_us: u64,
-    /// What many connections carried in small padded requests, and in large ones. `None`: no padding was sent, or it failed.
+    /// What many connections carried in small padded requests, and in large ones. `None`: no
+    /// padding was sent, or it failed.
     pub(crate) bytes_per_second: Option<[u64; 2]>,
 }
 
@@ -97,12 +127,14 @@ pub(crate) struct ProduceCounts {
     pub(crate) requests: u64,
     pub(crate) batches: u64,
     pub(crate) bytes: u64,
-    /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the mean number of requests in flight.
+    /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the
+    /// mean number of requests in flight.
     #[serde(with = "pairs")]
     pub(crate) round_trips_us: BTreeMap<i32, u64>,
     #[serde(default, with = "pairs")]
     pub(crate) bytes_by_broker: BTreeMap<i32, u64>,
-    /// The sum of the time in which the clients built requests and handled responses. Only the native producer reports it.
+    /// The sum of the time in which the clients built requests and handled responses. Only the
+    /// native producer reports it.
     #[serde(default)]
     pub(crate) busy_us: Option<u64>,
 }
@@ -112,7 +144,11 @@ impl ProduceCounts {
         self.requests += other.requests;
         self.batches += other.batches;
         self.bytes += other.bytes;
-        self.busy_us = self.busy_us.into_iter().chain(other.busy_us).reduce(u64::saturating_add);
+        self.busy_us = self
+            .busy_us
+            .into_iter()
+            .chain(other.busy_us)
+            .reduce(u64::saturating_add);
         add_all(&mut self.bytes_by_broker, &other.bytes_by_broker);
         add_all(&mut self.round_trips_us, &other.round_trips_us);
     }
@@ -122,11 +158,16 @@ impl ProduceCounts {
 mod pairs {
     use super::{BTreeMap, Deserialize};
 
-    pub(super) fn serialize<S: serde::Serializer>(map: &BTreeMap<i32, u64>, to: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: serde::Serializer>(
+        map: &BTreeMap<i32, u64>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
         to.collect_seq(map)
     }
 
-    pub(super) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<BTreeMap<i32, u64>, D::Error> {
+    pub(super) fn deserialize<'de, D: serde::Deserializer<'de>>(
+        from: D,
+    ) -> Result<BTreeMap<i32, u64>, D::Error> {
         Vec::<(i32, u64)>::deserialize(from).map(BTreeMap::from_iter)
     }
 }
@@ -137,6 +178,10 @@ impl LoadEvent {
     }
 
     pub(crate) fn of(event: &Event) -> Option<&Self> {
-        if let RunEvent::Load(event) = RunEvent::of(event)? { Some(event) } else { None }
+        if let RunEvent::Load(event) = RunEvent::of(event)? {
+            Some(event)
+        } else {
+            None
+        }
     }
 }

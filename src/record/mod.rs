@@ -1,4 +1,5 @@
-//! The output of a run: events, histograms, the results directory, and the files that are derived directly from events.
+//! The output of a run: events, histograms, the results directory, and the files that are derived
+//! directly from events.
 //!
 //! ```text
 //! engines, steps, phases -> FactSink -> FactSource -> Files   (run/ drives it; one tick a second)

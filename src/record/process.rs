@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The cumulative usage of a group's client process, emitted once a second. It is not included in the load generator's metrics.
+/// The cumulative usage of a group's client process, emitted once a second. It is not included in
+/// the load generator's metrics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientProcess {
     /// The group.
@@ -22,20 +23,22 @@ pub struct ClientProcess {
 pub struct GeneratorSecond {
     /// The second, numbered as in [`crate::record::event::GroupSecond`].
     pub(crate) second: i64,
-    /// Send lateness in microseconds, as a base64 V2-deflate histogram: actual minus scheduled send time, excluding sends that waited
-    /// behind a blocked one.
+    /// Send lateness in microseconds, as a base64 V2-deflate histogram: actual minus scheduled send
+    /// time, excluding sends that waited behind a blocked one.
     pub(crate) lateness: Option<String>,
     /// The exact maximum lateness, in microseconds. 0 without sends.
     #[serde(default)]
     pub(crate) lateness_max_us: u64,
-    /// How late this second was reported, in microseconds. It reveals stalls of the whole process, even if no record was scheduled.
+    /// How late this second was reported, in microseconds. It reveals stalls of the whole process,
+    /// even if no record was scheduled.
     #[serde(default)]
     #[serde(rename = "told_late_us")]
     pub(crate) reported_late_us: u64,
     /// How far the machine's wall clock has been adjusted since the start, in microseconds.
     #[serde(default)]
     pub(crate) wall_set_by_us: i64,
-    /// Broker connections that have failed since the load began because the process ran out of file descriptors.
+    /// Broker connections that have failed since the load began because the process ran out of file
+    /// descriptors.
     #[serde(default)]
     pub(crate) refused_connections: u64,
     /// CPU time of this process so far, in microseconds.

@@ -48,14 +48,17 @@ pub struct RequesterSecond {
     pub(crate) partitions_max: Option<u32>,
     /// Requests sent, by destination node.
     pub(crate) by_node: BTreeMap<String, u64>,
-    /// Error counts by kind: `connect` (failed attempts), `disconnected`, `timed_out`, `malformed`, `unanswered` (at the end of the run),
-    /// another client error, or a numeric error code, counted once per response.
+    /// Error counts by kind: `connect` (failed attempts), `disconnected`, `timed_out`, `malformed`,
+    /// `unanswered` (at the end of the run), another client error, or a numeric error code, counted
+    /// once per response.
     pub(crate) errors: BTreeMap<String, u64>,
-    /// Latency from send to response, in microseconds, as a base64 HDR V2-deflate histogram. Absent without responses.
+    /// Latency from send to response, in microseconds, as a base64 HDR V2-deflate histogram. Absent
+    /// without responses.
     pub(crate) round_trip: Option<String>,
     /// The exact maximum of `round_trip`.
     pub(crate) round_trip_max_us: u64,
-    /// Latency from the scheduled time to the response. It includes waiting for an earlier response or for a connection.
+    /// Latency from the scheduled time to the response. It includes waiting for an earlier response
+    /// or for a connection.
     pub(crate) response: Option<String>,
     /// The exact maximum of `response`.
     pub(crate) response_max_us: u64,
@@ -66,7 +69,11 @@ impl RequesterSecond {
     ///
     /// # Errors
     /// If one cannot be encoded.
-    pub(crate) fn put_times(&mut self, round_trip: &LatencyHistogram, response: &LatencyHistogram) -> Result<(), HistogramError> {
+    pub(crate) fn put_times(
+        &mut self,
+        round_trip: &LatencyHistogram,
+        response: &LatencyHistogram,
+    ) -> Result<(), HistogramError> {
         if !round_trip.is_empty() {
             self.round_trip = Some(round_trip.encode()?);
             self.round_trip_max_us = round_trip.max_us();
@@ -83,7 +90,10 @@ impl RequesterSecond {
     /// # Errors
     /// If the stored text is not a valid histogram.
     pub(crate) fn round_trips(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
-        self.round_trip.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.round_trip_max_us))).transpose()
+        self.round_trip
+            .as_ref()
+            .map(|text| LatencyHistogram::decode(text, Some(self.round_trip_max_us)))
+            .transpose()
     }
 
     /// The latencies from the scheduled time to the response. `None` without responses.
@@ -91,6 +101,9 @@ impl RequesterSecond {
     /// # Errors
     /// If the stored text is not a valid histogram.
     pub(crate) fn responses(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
-        self.response.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.response_max_us))).transpose()
+        self.response
+            .as_ref()
+            .map(|text| LatencyHistogram::decode(text, Some(self.response_max_us)))
+            .transpose()
     }
 }

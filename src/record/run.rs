@@ -11,11 +11,13 @@ use crate::record::requesters::RequesterInfo;
 /// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
 pub(crate) const EXISTING_CLUSTER: &str = "cluster";
 
-/// The entry of [`RunStarted::versions`] that only an unoptimised build has: its optimisation level.
+/// The entry of [`RunStarted::versions`] that only an unoptimised build has: its optimisation
+/// level.
 pub(crate) const OPT_LEVEL: &str = "opt_level";
 
 /// It stands beside each throughput that such a build has measured.
-pub(crate) const UNOPTIMISED: &str = "chaos is not optimised; to measure throughput, use `cargo install --locked --path .`";
+pub(crate) const UNOPTIMISED: &str =
+    "chaos is not optimised; to measure throughput, use `cargo install --locked --path .`";
 
 /// The optimisation level of this program, if it is below that of a release.
 pub(crate) fn low_opt_level() -> Option<&'static str> {
@@ -39,7 +41,8 @@ pub struct RunStarted {
     pub(crate) seed: u64,
     /// Wall-clock time of the start of `steady`, RFC 3339 in UTC.
     pub(crate) steady_at: String,
-    /// Versions of `chaos`, `kafka`, `image`, `docker`, `kernel`, and third-party engines such as `librdkafka`.
+    /// Versions of `chaos`, `kafka`, `image`, `docker`, `kernel`, and third-party engines such as
+    /// `librdkafka`.
     pub versions: BTreeMap<String, String>,
     /// Machine: `cores`, `memory_bytes`, `cpu`.
     pub machine: BTreeMap<String, String>,
@@ -74,7 +77,13 @@ impl RunStarted {
     /// The time of day of a moment of the run, in UTC.
     pub(crate) fn time_of_day(&self, time_us: i64) -> Option<String> {
         let steady: jiff::Timestamp = self.steady_at.parse().ok()?;
-        Some(steady.checked_add(jiff::SignedDuration::from_micros(time_us)).ok()?.strftime("%H:%M:%S UTC").to_string())
+        Some(
+            steady
+                .checked_add(jiff::SignedDuration::from_micros(time_us))
+                .ok()?
+                .strftime("%H:%M:%S UTC")
+                .to_string(),
+        )
     }
 }
 
@@ -87,7 +96,8 @@ pub(crate) struct GroupInfo {
     pub(crate) engine: String,
     /// The number of producers.
     pub(crate) producers: u32,
-    /// The number of producers per client; the last client may have fewer. `None` if each has its own.
+    /// The number of producers per client; the last client may have fewer. `None` if each has its
+    /// own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) share: Option<NonZeroU32>,
 }
@@ -95,6 +105,7 @@ pub(crate) struct GroupInfo {
 impl GroupInfo {
     /// The number of clients that its producers send through.
     pub(crate) fn clients(&self) -> u32 {
-        self.share.map_or(self.producers, |share| self.producers.div_ceil(share.get()))
+        self.share
+            .map_or(self.producers, |share| self.producers.div_ceil(share.get()))
     }
 }

@@ -16,10 +16,15 @@ pub(crate) fn second_of(at: Moment, steady: Moment) -> i64 {
 /// The moment at which `second` ends.
 pub(crate) fn second_end(second: i64, steady: Moment) -> Moment {
     let from_steady = Duration::from_micros((second + 1).unsigned_abs() * SECOND_US.unsigned_abs());
-    if second < -1 { steady - from_steady } else { steady + from_steady }
+    if second < -1 {
+        steady - from_steady
+    } else {
+        steady + from_steady
+    }
 }
 
-/// Calls `report(second, end, is_last)` at the end of each second after `from`, and at `stop` for the last, partial second.
+/// Calls `report(second, end, is_last)` at the end of each second after `from`, and at `stop` for
+/// the last, partial second.
 pub(crate) async fn each_second(
     clock: &Clock,
     from: Moment,
@@ -51,8 +56,8 @@ pub struct Totals {
     pub indeterminate: u64,
 }
 
-/// A group's metrics for one second. Counts are not cumulative unless a field says so. `None` means that the client does not expose the
-/// value, or that no client exists yet.
+/// A group's metrics for one second. Counts are not cumulative unless a field says so. `None` means
+/// that the client does not expose the value, or that no client exists yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GroupSecond {
     /// The producer group's name.
@@ -69,28 +74,33 @@ pub struct GroupSecond {
     pub(crate) in_flight: u64,
     /// Minimum free `buffer.memory` across producers, at the end of the second.
     pub(crate) buffer_free_bytes: Option<u64>,
-    /// Metadata requests sent, by reason. Clients that give no reason count under [`UNKNOWN_REASON`](super::event::UNKNOWN_REASON).
+    /// Metadata requests sent, by reason. Clients that give no reason count under
+    /// [`UNKNOWN_REASON`](super::event::UNKNOWN_REASON).
     pub metadata_requests: Option<BTreeMap<String, u64>>,
     /// Bytes of the Metadata requests sent.
     pub(crate) metadata_request_bytes: Option<u64>,
     /// Bytes of the Metadata responses received.
     pub(crate) metadata_response_bytes: Option<u64>,
-    /// Maximum time since a producer's last full Metadata response, at the end of the second. Ignores producers that have had none.
+    /// Maximum time since a producer's last full Metadata response, at the end of the second.
+    /// Ignores producers that have had none.
     pub(crate) metadata_age_max_ms: Option<u64>,
-    /// Minimum partition count of a topic in any producer's cache, at the end of the second; 0 if a topic is missing from a cache.
+    /// Minimum partition count of a topic in any producer's cache, at the end of the second; 0 if a
+    /// topic is missing from a cache.
     pub(crate) cached_partitions_min: Option<u32>,
     /// Maximum partition count of a topic in any producer's cache.
     pub(crate) cached_partitions_max: Option<u32>,
     /// Highest partition index acknowledged in this second, plus one; 0 without any.
     pub(crate) partitions_used_max: u32,
-    /// Producer-partition pairs whose oldest unserved record has been due for longer than 500 ms, at the end of the second.
+    /// Producer-partition pairs whose oldest unserved record has been due for longer than 500 ms,
+    /// at the end of the second.
     pub(crate) stalled_pairs: Option<u64>,
     /// The longest time for which such a record has been due.
     pub(crate) stalled_max_ms: Option<u64>,
-    /// Histograms by name, each in HDR's V2-deflate form as base64: `response_ok`, `response_bad`, `service_ok`, `service_bad`,
-    /// `metadata_round_trip`; unit: microseconds. Absent when empty.
+    /// Histograms by name, each in HDR's V2-deflate form as base64: `response_ok`, `response_bad`,
+    /// `service_ok`, `service_bad`, `metadata_round_trip`; unit: microseconds. Absent when empty.
     pub(crate) histograms: BTreeMap<String, String>,
-    /// Exact maximum of each histogram, in microseconds. A histogram keeps only three significant digits.
+    /// Exact maximum of each histogram, in microseconds. A histogram keeps only three significant
+    /// digits.
     #[serde(default)]
     pub(crate) histogram_max_us: BTreeMap<String, u64>,
     /// Values above the histograms' bound (they are counted here and recorded as the bound).

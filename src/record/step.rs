@@ -64,7 +64,18 @@ pub(crate) struct StepLedger {
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
     pub(crate) fn fold(&mut self, timed: &TimedEvent) -> bool {
-        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller, effect, subject } = &timed.event {
+        if let Event::StepRequested {
+            step,
+            parent,
+            round,
+            action,
+            target,
+            nodes,
+            was_controller,
+            effect,
+            subject,
+        } = &timed.event
+        {
             let record = StepRecord {
                 step: *step,
                 parent: *parent,
@@ -85,12 +96,18 @@ impl StepLedger {
             return true;
         }
         match &timed.event {
-            Event::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(timed.time_us)),
+            Event::StepAcknowledged { step } => {
+                self.change(*step, |row| row.acknowledged_us = Some(timed.time_us))
+            }
             Event::StepObserved { step, detail } => self.change(*step, |row| {
                 row.observed_us = Some(timed.time_us);
                 row.add_detail(detail);
             }),
-            Event::StepFinished { step, outcome, detail } => self.change(*step, |row| {
+            Event::StepFinished {
+                step,
+                outcome,
+                detail,
+            } => self.change(*step, |row| {
                 row.outcome = Some(*outcome);
                 row.add_detail(detail);
             }),

@@ -1,4 +1,5 @@
-//! The settings of new topics that the cluster did not apply. Some services accept properties and assignments, and then ignore them.
+//! The settings of new topics that the cluster did not apply. Some services accept properties and
+//! assignments, and then ignore them.
 
 use std::fmt;
 
@@ -47,9 +48,15 @@ impl Unapplied {
     pub(crate) fn summary(&self) -> String {
         let planned = &self.planned;
         match &self.found {
-            Found::Other(actual) => format!("the cluster did not apply {planned}, and uses {actual}"),
-            Found::Absent => format!("the cluster did not apply {planned}, and lists no such property"),
-            Found::Unknown(why) => format!("it is unknown whether the cluster applied {planned}: {why}"),
+            Found::Other(actual) => {
+                format!("the cluster did not apply {planned}, and uses {actual}")
+            }
+            Found::Absent => {
+                format!("the cluster did not apply {planned}, and lists no such property")
+            }
+            Found::Unknown(why) => {
+                format!("it is unknown whether the cluster applied {planned}: {why}")
+            }
         }
     }
 }
@@ -59,7 +66,11 @@ impl fmt::Display for Unapplied {
         match &self.topics[..] {
             [] => {}
             [topic] => write!(f, "topic {topic}: ")?,
-            [topic, others @ ..] => write!(f, "topics {topic} and {} more: ", grouped(others.len() as u64))?,
+            [topic, others @ ..] => write!(
+                f,
+                "topics {topic} and {} more: ",
+                grouped(others.len() as u64)
+            )?,
         }
         f.write_str(&self.summary())
     }
@@ -72,9 +83,20 @@ impl fmt::Display for TopicSetting {
             Self::Partitions(count) => write!(f, "partitions={count}"),
             Self::Replication(factor) => write!(f, "replication={factor}"),
             Self::Assignment(rows) => {
-                let show = |row: &Vec<BrokerId>| format!("{:?}", Vec::from_iter(row.iter().map(|broker| broker.0)));
+                let show = |row: &Vec<BrokerId>| {
+                    format!("{:?}", Vec::from_iter(row.iter().map(|broker| broker.0)))
+                };
                 let shown = Vec::from_iter(rows.iter().take(PARTITIONS_SHOWN).map(show));
-                write!(f, "assignment=[{}{}]", shown.join(", "), if rows.len() > PARTITIONS_SHOWN { ", ..." } else { "" })
+                write!(
+                    f,
+                    "assignment=[{}{}]",
+                    shown.join(", "),
+                    if rows.len() > PARTITIONS_SHOWN {
+                        ", ..."
+                    } else {
+                        ""
+                    }
+                )
             }
         }
     }

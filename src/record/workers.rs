@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// An observation of the worker that [`TimedEvent::worker`](super::event::TimedEvent::worker) names. Read it through its serialised form.
+/// An observation of the worker that [`TimedEvent::worker`](super::event::TimedEvent::worker)
+/// names. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WorkerEnvelope {
     #[serde(flatten)]

@@ -6,33 +6,70 @@ use crate::analyze::apps::model::{App, Timed};
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
-const SECONDS: &str = "app,instance,second,acknowledged,fetched,reported_failed,metadata_requests,responses,errors,connections,\
-                       bootstrap_connections,lost_connections,established,retried_batches,commits,injected_faults";
+const SECONDS: &str = "app,instance,second,acknowledged,fetched,reported_failed,metadata_requests,\
+                       responses,errors,connections,bootstrap_connections,lost_connections,\
+                       established,retried_batches,commits,injected_faults";
 
 pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
     let seconds = apps.iter().flat_map(|app| {
         app.seconds.iter().map(|second| {
             let counts = &second.counts;
             let measured = |count| (!app.is_unmeasured()).then_some(count);
-            let records = [measured(counts.acknowledged), measured(counts.fetched), app.is_verifiable().then_some(counts.reported_failed)];
-            let requests = [counts.metadata_requests, counts.responses, counts.errors.values().sum()];
-            let connections = [counts.connections, counts.bootstrap_connections, counts.lost_connections, second.established];
-            let rest = requests.into_iter().chain(connections).chain([counts.retried_batches, counts.commits, counts.injected_faults]);
-            [app.name.clone(), second.instance.to_string(), second.second.to_string()]
-                .into_iter()
-                .chain(records.into_iter().chain(rest.map(Some)).map(cell))
+            let records = [
+                measured(counts.acknowledged),
+                measured(counts.fetched),
+                app.is_verifiable().then_some(counts.reported_failed),
+            ];
+            let requests = [
+                counts.metadata_requests,
+                counts.responses,
+                counts.errors.values().sum(),
+            ];
+            let connections = [
+                counts.connections,
+                counts.bootstrap_connections,
+                counts.lost_connections,
+                second.established,
+            ];
+            let rest = requests.into_iter().chain(connections).chain([
+                counts.retried_batches,
+                counts.commits,
+                counts.injected_faults,
+            ]);
+            [
+                app.name.clone(),
+                second.instance.to_string(),
+                second.second.to_string(),
+            ]
+            .into_iter()
+            .chain(records.into_iter().chain(rest.map(Some)).map(cell))
         })
     });
     replace_table(&folder.join("app-seconds.csv"), SECONDS, seconds)?;
     if apps.iter().any(|app| !app.progress.is_empty()) {
         let progress = apps.iter().flat_map(|app| {
             app.progress.iter().map(|Timed { at_ms, what }| {
-                [app.name.clone(), at_ms.to_string(), cell(what.input), what.done.to_string(), cell(what.unread), cell(what.committed_lag)]
+                [
+                    app.name.clone(),
+                    at_ms.to_string(),
+                    cell(what.input),
+                    what.done.to_string(),
+                    cell(what.unread),
+                    cell(what.committed_lag),
+                ]
             })
         });
-        replace_table(&folder.join("app-progress.csv"), "app,time_ms,input,done,unread,committed_lag", progress)?;
+        replace_table(
+            &folder.join("app-progress.csv"),
+            "app,time_ms,input,done,unread,committed_lag",
+            progress,
+        )?;
     }
-    let offsets = apps.iter().flat_map(|app| app.offsets.iter().map(move |(partition, samples)| (app, partition, samples)));
+    let offsets = apps.iter().flat_map(|app| {
+        app.offsets
+            .iter()
+            .map(move |(partition, samples)| (app, partition, samples))
+    });
     let offsets = offsets.flat_map(|(app, of, samples)| {
         samples.iter().map(|sample| {
             [
@@ -45,5 +82,9 @@ pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
             ]
         })
     });
-    replace_table(&folder.join("app-offsets.csv"), "app,topic,partition,time_ms,fetch_position,committed_offset", offsets)
+    replace_table(
+        &folder.join("app-offsets.csv"),
+        "app,topic,partition,time_ms,fetch_position,committed_offset",
+        offsets,
+    )
 }

@@ -1,7 +1,7 @@
 //! A run's metrics in the Prometheus text format 0.0.4, for `chaos run --metrics`.
 //!
-//! An unknown value has no sample; it is never reported as 0. Names, labels and units are an interface: `docs/reference/output.md` lists
-//! them, and a test checks that list.
+//! An unknown value has no sample; it is never reported as 0. Names, labels and units are an
+//! interface: `docs/reference/output.md` lists them, and a test checks that list.
 
 mod families;
 pub(crate) mod groups;
@@ -9,7 +9,9 @@ pub(crate) mod groups;
 mod tests;
 
 use prometheus::TextEncoder;
-use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
+use prometheus::proto::{
+    Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType,
+};
 
 use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{Classes, Meters};
@@ -40,7 +42,13 @@ pub(crate) fn counter(name: &str, help: &str, value: u64) -> String {
 struct MetricsPage(String);
 
 impl MetricsPage {
-    fn family(&mut self, name: &str, kind: MetricType, help: &str, samples: impl IntoIterator<Item = Metric>) {
+    fn family(
+        &mut self,
+        name: &str,
+        kind: MetricType,
+        help: &str,
+        samples: impl IntoIterator<Item = Metric>,
+    ) {
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());
@@ -48,7 +56,10 @@ impl MetricsPage {
         family.set_metric(samples.into_iter().collect());
         // The encoder rejects a family without samples, which the page still announces.
         if TextEncoder.encode_utf8(&[family], &mut self.0).is_err() {
-            self.0 += &format!("# HELP {name} {help}\n# TYPE {name} {}\n", format!("{kind:?}").to_lowercase());
+            self.0 += &format!(
+                "# HELP {name} {help}\n# TYPE {name} {}\n",
+                format!("{kind:?}").to_lowercase()
+            );
         }
     }
 

@@ -17,17 +17,42 @@ type Rows = Vec<Vec<String>>;
 type File = (&'static str, &'static str, fn(&History) -> Rows);
 
 const FILES: [File; 6] = [
-    ("group-lag.csv", "time_ms,lag,committed_lag,processed,reread,two_owners,commits,commit_failures,follower_partitions", samples),
-    ("group-rebalances.csv", "step,generation,start_ms,duration_ms,trigger,revoked,moved", rebalances),
-    ("group-pauses.csv", "step,topic,partition,start_ms,duration_ms,resumed,cause,breakdown", pauses),
-    ("group-owners.csv", "topic,partition,member,start_ms,end_ms", owners),
-    ("group-audit.csv", "step,finding,topic,partition,first_offset,last_offset,records,time_ms", anomalies),
+    (
+        "group-lag.csv",
+        "time_ms,lag,committed_lag,processed,reread,two_owners,commits,commit_failures,\
+         follower_partitions",
+        samples,
+    ),
+    (
+        "group-rebalances.csv",
+        "step,generation,start_ms,duration_ms,trigger,revoked,moved",
+        rebalances,
+    ),
+    (
+        "group-pauses.csv",
+        "step,topic,partition,start_ms,duration_ms,resumed,cause,breakdown",
+        pauses,
+    ),
+    (
+        "group-owners.csv",
+        "topic,partition,member,start_ms,end_ms",
+        owners,
+    ),
+    (
+        "group-audit.csv",
+        "step,finding,topic,partition,first_offset,last_offset,records,time_ms",
+        anomalies,
+    ),
     ("group-totals.csv", "name,value", totals),
 ];
 
 pub(super) fn write(folder: &Path, groups: &[ConsumerGroup]) -> Result<()> {
     FILES.iter().try_for_each(|(name, columns, rows)| {
-        let rows = groups.iter().flat_map(|group| rows(&group.history).into_iter().map(|row| [row![group.name], row].concat()));
+        let rows = groups.iter().flat_map(|group| {
+            rows(&group.history)
+                .into_iter()
+                .map(|row| [row![group.name], row].concat())
+        });
         replace_table(&folder.join(name), &format!("group,{columns}"), rows)
     })
 }
@@ -43,39 +68,90 @@ fn samples(history: &History) -> Rows {
             one.commit_failures,
             cell(one.from_followers)
         ];
-        [row![millis(source.at_us), cell(one.lag), cell(one.committed_lag)], counts].concat()
+        [
+            row![millis(source.at_us), cell(one.lag), cell(one.committed_lag)],
+            counts,
+        ]
+        .concat()
     });
     rows.collect()
 }
 
 fn rebalances(history: &History) -> Rows {
     let rows = history.rebalances.iter().map(|(source, one)| {
-        row![cell(source.step), one.generation, millis(one.during.start), length_ms(&one.during), code(one.trigger), one.revoked, one.moved]
+        row![
+            cell(source.step),
+            one.generation,
+            millis(one.during.start),
+            length_ms(&one.during),
+            code(one.trigger),
+            one.revoked,
+            one.moved
+        ]
     });
     rows.collect()
 }
 
 fn pauses(history: &History) -> Rows {
     let rows = history.pauses.iter().map(|(source, one)| {
-        let parts: Vec<String> = one.breakdown.iter().map(|part| format!("{}={}", part.cause.code(), part.duration_ms)).collect();
-        let prefix = row![cell(source.step), one.partition.topic, one.partition.partition];
-        [prefix, row![millis(one.during.start), length_ms(&one.during), one.resumed, one.proof.reason.cause.code(), parts.join(" ")]]
-            .concat()
+        let parts: Vec<String> = one
+            .breakdown
+            .iter()
+            .map(|part| format!("{}={}", part.cause.code(), part.duration_ms))
+            .collect();
+        let prefix = row![
+            cell(source.step),
+            one.partition.topic,
+            one.partition.partition
+        ];
+        [
+            prefix,
+            row![
+                millis(one.during.start),
+                length_ms(&one.during),
+                one.resumed,
+                one.proof.reason.cause.code(),
+                parts.join(" ")
+            ],
+        ]
+        .concat()
     });
     rows.collect()
 }
 
 fn owners(history: &History) -> Rows {
     let rows = history.owners.iter().flat_map(|(name, owners)| {
-        owners.iter().map(|(member, during)| row![name.topic, name.partition, member, millis(during.start), millis(during.end)])
+        owners.iter().map(|(member, during)| {
+            row![
+                name.topic,
+                name.partition,
+                member,
+                millis(during.start),
+                millis(during.end)
+            ]
+        })
     });
     rows.collect()
 }
 
 fn anomalies(history: &History) -> Rows {
     let rows = history.anomalies.iter().flatten().map(|(source, one)| {
-        let prefix = row![cell(source.step), code(one.kind), one.partition.topic, one.partition.partition];
-        [prefix, row![one.first_offset, one.last_offset, one.records, millis(one.at_us)]].concat()
+        let prefix = row![
+            cell(source.step),
+            code(one.kind),
+            one.partition.topic,
+            one.partition.partition
+        ];
+        [
+            prefix,
+            row![
+                one.first_offset,
+                one.last_offset,
+                one.records,
+                millis(one.at_us)
+            ],
+        ]
+        .concat()
     });
     rows.collect()
 }
@@ -83,8 +159,14 @@ fn anomalies(history: &History) -> Rows {
 fn totals(history: &History) -> Rows {
     let totals = serde_json::json!(history.totals(&|_| true));
     let known = |name: &str, value: Option<i64>| match name {
-        "processed" | "paused_partitions" | "paused_at_end" | "longest_pause_ms" | "longest_blocked_ms" => history.of_fetches(value?),
+        "processed" | "paused_partitions" | "paused_at_end" | "longest_pause_ms"
+        | "longest_blocked_ms" => history.of_fetches(value?),
         _ => value,
     };
-    totals.as_object().into_iter().flatten().map(|(name, value)| row![name, cell(known(name, value.as_i64()))]).collect()
+    totals
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, value)| row![name, cell(known(name, value.as_i64()))])
+        .collect()
 }

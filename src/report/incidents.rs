@@ -10,14 +10,23 @@ use crate::record::files::{cell, replace_table};
 
 pub(super) const INCIDENTS: &str = "incidents.csv";
 
-const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,group,partition,stalled_pairs,total_pairs,never_recovered,\
-                       longest_outage_ms,is_partial,overlap_incidents,overlap_outage_ms,breakdown,advice";
+const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,group,partition,\
+                       stalled_pairs,total_pairs,never_recovered,longest_outage_ms,is_partial,\
+                       overlap_incidents,overlap_outage_ms,breakdown,advice";
 
 pub(super) fn write(folder: &Path, findings: &Findings) -> Result<()> {
     if !findings.consumer_groups.is_empty() {
         super::group_files::write(folder, &findings.consumer_groups)?;
-        let rows = findings.incidents.iter().flat_map(Incident::rows).filter(Incident::is_of_group);
-        replace_table(&folder.join("group-incidents.csv"), COLUMNS, rows.map(|row| cells(&row)))?;
+        let rows = findings
+            .incidents
+            .iter()
+            .flat_map(Incident::rows)
+            .filter(Incident::is_of_group);
+        replace_table(
+            &folder.join("group-incidents.csv"),
+            COLUMNS,
+            rows.map(|row| cells(&row)),
+        )?;
     }
     if !findings.apps.is_empty() {
         super::app_files::write(folder, &findings.apps)?;
@@ -25,7 +34,11 @@ pub(super) fn write(folder: &Path, findings: &Findings) -> Result<()> {
     if !findings.flows.is_empty() {
         super::text::flows::write_csv(folder, findings)?;
     }
-    replace_table(&folder.join(INCIDENTS), COLUMNS, findings.incidents.iter().map(cells))
+    replace_table(
+        &folder.join(INCIDENTS),
+        COLUMNS,
+        findings.incidents.iter().map(cells),
+    )
 }
 
 fn cells(incident: &Incident) -> [String; 19] {
@@ -48,7 +61,13 @@ fn cells(incident: &Incident) -> [String; 19] {
         incident.is_partial.to_string(),
         cell(overlap.map(|overlap| joined(&overlap.incidents, " "))),
         cell(overlap.map(|overlap| overlap.outage_ms)),
-        joined(incident.by_cause().iter().map(|(cause, ms)| format!("{}={ms}", cause.code())), " "),
+        joined(
+            incident
+                .by_cause()
+                .iter()
+                .map(|(cause, ms)| format!("{}={ms}", cause.code())),
+            " ",
+        ),
         joined(incident.advice.iter().map(|advice| &advice.setting), "; "),
     ]
 }

@@ -41,7 +41,11 @@ pub(crate) struct LeftOut {
 }
 
 /// The content of `run.json`, ending with a new line.
-pub(super) fn document(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
+pub(super) fn document(
+    run: &RunStarted,
+    findings: &Findings,
+    left_out: LeftOut,
+) -> Result<String, serde_json::Error> {
     let text = |time_us| after_steady(run, time_us).map(|at| format!("{at:.3}"));
     let file = RunFile {
         format: crate::record::format::FORMAT,
@@ -63,7 +67,12 @@ pub(super) fn document(run: &RunStarted, findings: &Findings, left_out: LeftOut)
     Ok(serde_json::to_string_pretty(&file)? + "\n")
 }
 
-/// The wall-clock time `time_us` after the start of `steady`; `None` if the run recorded no valid start.
+/// The wall-clock time `time_us` after the start of `steady`; `None` if the run recorded no valid
+/// start.
 pub(super) fn after_steady(run: &RunStarted, time_us: i64) -> Option<Timestamp> {
-    run.steady_at.parse::<Timestamp>().ok()?.checked_add(SignedDuration::from_micros(time_us)).ok()
+    run.steady_at
+        .parse::<Timestamp>()
+        .ok()?
+        .checked_add(SignedDuration::from_micros(time_us))
+        .ok()
 }

@@ -1,9 +1,11 @@
-//! Escaping and tables for GitHub Flavored Markdown. Used by the Markdown reports of runs and comparisons, which decide the content.
+//! Escaping and tables for GitHub Flavored Markdown. Used by the Markdown reports of runs and
+//! comparisons, which decide the content.
 
 use super::text::table::Table;
 use crate::digits::joined;
 
-/// Escapes `text` so that it renders literally, on one line, in a paragraph, heading, list item or table cell.
+/// Escapes `text` so that it renders literally, on one line, in a paragraph, heading, list item or
+/// table cell.
 pub(crate) fn escape(text: &str) -> String {
     let line = text.replace(char::is_control, " ");
     let line = line.trim();
@@ -18,7 +20,8 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-/// The position of the character that would turn `line` into a list item, a rule or a heading's underline.
+/// The position of the character that would turn `line` into a list item, a rule or a heading's
+/// underline.
 fn block_marker(line: &str) -> Option<usize> {
     let digits = line.bytes().take_while(u8::is_ascii_digit).count();
     match (digits, &line.as_bytes()[digits..]) {
@@ -35,9 +38,17 @@ pub(crate) fn table(table: &Table) -> Option<String> {
 
 /// The same for the columns at these positions.
 pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
-    let header = joined(shown.iter().map(|at| escape(&table.columns()[*at].0)), " | ");
+    let header = joined(
+        shown.iter().map(|at| escape(&table.columns()[*at].0)),
+        " | ",
+    );
     let mut text = format!("| {header} |\n{}|\n", "|---".repeat(shown.len()));
-    text.extend(table.rows().iter().map(|row| format!("| {} |\n", joined(shown.iter().map(|at| escape(&row[*at])), " | "))));
+    text.extend(table.rows().iter().map(|row| {
+        format!(
+            "| {} |\n",
+            joined(shown.iter().map(|at| escape(&row[*at])), " | ")
+        )
+    }));
     text
 }
 
@@ -48,7 +59,10 @@ mod tests {
     #[test]
     fn markup_stays_text() {
         for (text, escaped) in [
-            ("<b>[a](b) *c* `d` &lt; \\", r"\<b\>\[a\](b) \*c\* \`d\` \&lt; \\"),
+            (
+                "<b>[a](b) *c* `d` &lt; \\",
+                r"\<b\>\[a\](b) \*c\* \`d\` \&lt; \\",
+            ),
             ("    a\n# b", r"a \# b"),
             ("- a", r"\- a"),
             ("---", r"\---"),
@@ -65,6 +79,9 @@ mod tests {
     fn a_cell_cannot_end_its_column_or_row() {
         let mut rows = Table::new(&["a|b", "c"]);
         rows.row(["d\ne".into(), "f".into()]);
-        assert_eq!(table(&rows).unwrap(), "| a\\|b | c |\n|---|---|\n| d e | f |\n");
+        assert_eq!(
+            table(&rows).unwrap(),
+            "| a\\|b | c |\n|---|---|\n| d e | f |\n"
+        );
     }
 }

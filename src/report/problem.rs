@@ -23,20 +23,39 @@ pub(in crate::report) struct Detail {
 }
 
 impl Detail {
-    pub(in crate::report) const BRIEF: Self = Self { observations: OBSERVATIONS_MAX, fixes: 1 };
-    pub(in crate::report) const FULL: Self = Self { observations: usize::MAX, fixes: usize::MAX };
+    pub(in crate::report) const BRIEF: Self = Self {
+        observations: OBSERVATIONS_MAX,
+        fixes: 1,
+    };
+    pub(in crate::report) const FULL: Self = Self {
+        observations: usize::MAX,
+        fixes: usize::MAX,
+    };
 
     pub(in crate::report) fn with_observations(self, observations: usize) -> Self {
-        Self { observations, ..self }
+        Self {
+            observations,
+            ..self
+        }
     }
 }
 
 /// What follows the verdict in the first line, and whether that is the effect of the first problem.
 pub(crate) fn worst(findings: &Findings) -> Option<(String, bool)> {
     let first = findings.problems.first()?;
-    let apps = Vec::from_iter(findings.apps.iter().filter(|app| app.is_process()).map(|app| &app.name));
+    let apps = Vec::from_iter(
+        findings
+            .apps
+            .iter()
+            .filter(|app| app.is_process())
+            .map(|app| &app.name),
+    );
     let mut affected = BTreeSet::new();
-    for problem in findings.problems.iter().filter(|problem| problem.kind == first.kind) {
+    for problem in findings
+        .problems
+        .iter()
+        .filter(|problem| problem.kind == first.kind)
+    {
         // A problem that several applications share does not say which of them has it.
         if let [client] = &problem.clients[..]
             && apps.contains(&client)
@@ -50,12 +69,19 @@ pub(crate) fn worst(findings: &Findings) -> Option<(String, bool)> {
         Kind::Hang if affected.len() > 1 => "hang",
         _ => return Some((first.effect.clone(), true)),
     };
-    Some((format!("{} of {} applications {what}", affected.len(), apps.len()), false))
+    Some((
+        format!("{} of {} applications {what}", affected.len(), apps.len()),
+        false,
+    ))
 }
 
 /// What joins a verdict and the worst problem.
 pub(in crate::report) fn connective(verdict: Verdict) -> &'static str {
-    if verdict == Verdict::Pass { ", but" } else { ":" }
+    if verdict == Verdict::Pass {
+        ", but"
+    } else {
+        ":"
+    }
 }
 
 /// What a PASS does not cover, because the plan has ruled out the audit. It ends the first line.
@@ -64,43 +90,75 @@ pub(crate) fn unchecked_losses(findings: &Findings) -> Option<String> {
         _ if findings.verdict != Verdict::Pass => None,
         [] => None,
         all if all.len() == findings.groups.len() => Some("losses were not checked".to_owned()),
-        some => Some(format!("losses of `{}` were not checked", joined(some, "` and `"))),
+        some => Some(format!(
+            "losses of `{}` were not checked",
+            joined(some, "` and `")
+        )),
     }
 }
 
 impl Problem {
     /// Its step and its most telling observations, in order of time.
     pub(in crate::report) fn shown_observations(&self, detail: Detail) -> Vec<ProblemObservation> {
-        let mut shown = Vec::from_iter(self.step.iter().chain(self.observations.iter().take(detail.observations)).cloned());
+        let mut shown = Vec::from_iter(
+            self.step
+                .iter()
+                .chain(self.observations.iter().take(detail.observations))
+                .cloned(),
+        );
         // A step without a time stays first.
         let first_timed = usize::from(self.step.as_ref().is_some_and(|step| step.at_ms.is_none()));
         // The step stays first among those with the same printed time.
-        shown[first_timed..].order_by_key(|observation| observation.at_ms.map_or(i64::MAX, |ms| (ms + 50).div_euclid(100)));
+        shown[first_timed..].order_by_key(|observation| {
+            observation
+                .at_ms
+                .map_or(i64::MAX, |ms| (ms + 50).div_euclid(100))
+        });
         shown
     }
 
     pub(in crate::report) fn cause_sentence(&self) -> Option<String> {
-        self.cause.as_ref().map(|cause| format!("{}.", capitalize(cause).trim_end_matches('.')))
+        self.cause
+            .as_ref()
+            .map(|cause| format!("{}.", capitalize(cause).trim_end_matches('.')))
     }
 
     /// Its effect, its cause or else its first observation, and its first fix.
     pub(in crate::report) fn one_line(&self) -> String {
         let why = self.cause.as_ref().map(|cause| format!("; cause: {cause}"));
         let why = why.or_else(|| Some(format!("; {}", self.observations.first()?.text)));
-        let fix = self.fixes.first().map(|fix| format!("; fix: {}", instruction(fix)));
-        [Some(self.effect.clone()), why, fix].into_iter().flatten().collect()
+        let fix = self
+            .fixes
+            .first()
+            .map(|fix| format!("; fix: {}", instruction(fix)));
+        [Some(self.effect.clone()), why, fix]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// The lines below its effect.
     pub(in crate::report) fn lines(&self, detail: Detail) -> Vec<String> {
         let mut lines = Vec::new();
         for ProblemObservation { at_ms, text, .. } in self.shown_observations(detail) {
-            lines.extend(indented(&format!("{:>8}", at_ms.map(moment_ms).unwrap_or_default()), &text, LABEL_WIDTH));
+            lines.extend(indented(
+                &format!("{:>8}", at_ms.map(moment_ms).unwrap_or_default()),
+                &text,
+                LABEL_WIDTH,
+            ));
         }
-        lines.extend(self.cause_sentence().iter().flat_map(|cause| indented("  Cause", cause, LABEL_WIDTH)));
+        lines.extend(
+            self.cause_sentence()
+                .iter()
+                .flat_map(|cause| indented("  Cause", cause, LABEL_WIDTH)),
+        );
         for fix in self.fixes.iter().take(detail.fixes) {
             lines.extend(indented("  Fix", &sentences(fix), LABEL_WIDTH));
-            lines.extend(fix.command.iter().flat_map(|command| command_lines("  Try", command, LABEL_WIDTH)));
+            lines.extend(
+                fix.command
+                    .iter()
+                    .flat_map(|command| command_lines("  Try", command, LABEL_WIDTH)),
+            );
         }
         lines
     }
@@ -111,29 +169,66 @@ impl Problem {
             Some(ms) => format!("- {}: {}", moment_ms(ms), escape(&text)),
             None => format!("- {}", escape(&text)),
         };
-        let cause = self.cause_sentence().map(|cause| format!("- **Cause:** {}", escape(&cause)));
-        let list = self.shown_observations(Detail::BRIEF).into_iter().map(observation).chain(cause).collect();
-        [list].into_iter().chain(self.fixes.iter().flat_map(|fix| advice_markdown("**Fix:** ", fix))).collect()
+        let cause = self
+            .cause_sentence()
+            .map(|cause| format!("- **Cause:** {}", escape(&cause)));
+        let list = self
+            .shown_observations(Detail::BRIEF)
+            .into_iter()
+            .map(observation)
+            .chain(cause)
+            .collect();
+        [list]
+            .into_iter()
+            .chain(
+                self.fixes
+                    .iter()
+                    .flat_map(|fix| advice_markdown("**Fix:** ", fix)),
+            )
+            .collect()
     }
 }
 
 /// Wrapped text beside a label.
-pub(in crate::report) fn indented(label: &str, text: &str, width: usize) -> impl Iterator<Item = String> + use<> {
+pub(in crate::report) fn indented(
+    label: &str,
+    text: &str,
+    width: usize,
+) -> impl Iterator<Item = String> + use<> {
     let mut label = format!("{label} ");
-    wrapped(text, WIDTH - width.max(label.len())).into_iter().map(move |line| format!("{:width$}{line}", std::mem::take(&mut label)))
+    wrapped(text, WIDTH - width.max(label.len()))
+        .into_iter()
+        .map(move |line| format!("{:width$}{line}", std::mem::take(&mut label)))
 }
 
-/// What to change. It begins with the new value, and the present one follows in words, so that nobody copies it.
+/// What to change. It begins with the new value, and the present one follows in words, so that
+/// nobody copies it.
 pub(in crate::report) fn instruction(advice: &Advice) -> String {
-    let Advice { setting, change, .. } = advice;
+    let Advice {
+        setting, change, ..
+    } = advice;
     let Some(new_value) = &advice.new_value else {
-        let present = advice.value.as_ref().map_or_else(String::new, |value| format!(" It is {value} now."));
+        let present = advice
+            .value
+            .as_ref()
+            .map_or_else(String::new, |value| format!(" It is {value} now."));
         return format!("{setting}: {change}{present}");
     };
-    let present = advice.value.as_ref().map_or_else(String::new, |value| format!(" (it is {value})"));
+    let present = advice
+        .value
+        .as_ref()
+        .map_or_else(String::new, |value| format!(" (it is {value})"));
     // A name of several words describes a setting, and cannot be typed.
-    let assignment = if setting.contains(' ') { format!("the {setting} to {new_value}") } else { format!("{setting}={new_value}") };
-    let along = if advice.along.is_empty() { String::new() } else { format!(", and {}", advice.along.join(", ")) };
+    let assignment = if setting.contains(' ') {
+        format!("the {setting} to {new_value}")
+    } else {
+        format!("{setting}={new_value}")
+    };
+    let along = if advice.along.is_empty() {
+        String::new()
+    } else {
+        format!(", and {}", advice.along.join(", "))
+    };
     format!("Set {assignment}{present}{along}. {change}")
 }
 
@@ -143,19 +238,45 @@ pub(in crate::report) fn sentences(advice: &Advice) -> String {
 
 pub(in crate::report) fn advice_markdown(label: &str, advice: &Advice) -> [Vec<String>; 2] {
     // An indented code block has no fence that a path could close.
-    let command = advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}"));
-    [vec![format!("{label}{}", escape(&sentences(advice)))], command.collect()]
+    let command = advice
+        .command
+        .iter()
+        .flat_map(|command| command.split(['\n', '\r']))
+        .map(|line| format!("    {line}"));
+    [
+        vec![format!("{label}{}", escape(&sentences(advice)))],
+        command.collect(),
+    ]
 }
 
-/// A command that can be pasted. A long one is continued before its changes, and before the options that select a cluster.
+/// A command that can be pasted. A long one is continued before its changes, and before the options
+/// that select a cluster.
 pub(in crate::report) fn command_lines(label: &str, command: &str, width: usize) -> Vec<String> {
     let line = format!("{label:width$}{command}");
-    let Some((start, changes)) = line.rsplit_once(" --vary ").filter(|_| measure_text_width(&line) > WIDTH) else { return vec![line] };
+    let Some((start, changes)) = line
+        .rsplit_once(" --vary ")
+        .filter(|_| measure_text_width(&line) > WIDTH)
+    else {
+        return vec![line];
+    };
     // An application's arguments stay as they are.
     let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
     let next = format!(" \\\n{:width$}  ", "");
-    let continued = |text: String, option: &&str| text.replace(&format!(" {option} "), &format!("{next}{option} "));
-    let options =
-        ["--along", "--bootstrap", "--controller", "--compose", "--node-map", "--broker-pods"].iter().fold(options.to_owned(), continued);
-    format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
+    let continued = |text: String, option: &&str| {
+        text.replace(&format!(" {option} "), &format!("{next}{option} "))
+    };
+    let options = [
+        "--along",
+        "--bootstrap",
+        "--controller",
+        "--compose",
+        "--node-map",
+        "--broker-pods",
+    ]
+    .iter()
+    .fold(options.to_owned(), continued);
+    format!("{start}{next}--vary {options}{application}")
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }

@@ -33,7 +33,10 @@ pub enum ReplayError {
         source: RecordError,
     },
     /// The `run_started` event is missing.
-    #[error("{} does not begin with a run_started event, which run.json and report.html need", folder.join(EVENTS).display())]
+    #[error(
+        "{} does not begin with a run_started event, which run.json and report.html need",
+        folder.join(EVENTS).display()
+    )]
     NoRun {
         /// The run's directory.
         folder: PathBuf,
@@ -76,7 +79,10 @@ impl Histories {
             let read = self.read(folder, &of.app);
             self.all.insert(of.app.clone(), read);
         }
-        self.all.values_mut().flatten().find_map(|history| history.replace(stored))
+        self.all
+            .values_mut()
+            .flatten()
+            .find_map(|history| history.replace(stored))
     }
 
     fn read(&mut self, folder: &Path, app: &str) -> Option<Rejudged> {
@@ -85,20 +91,27 @@ impl Histories {
             Ok(None) => "ends before the run does".to_owned(),
             Err(error) => format!("cannot be read ({error})"),
         };
-        self.warnings.push(format!("the history of `{app}` {why}, so the report has the conclusions that were drawn during the run"));
+        self.warnings.push(format!(
+            "the history of `{app}` {why}, so the report has the conclusions that were drawn \
+             during the run"
+        ));
         None
     }
 }
 
 impl Replay {
-    /// Reads all events in a run's directory, and judges its applications again from their histories. A truncated last line is skipped with a warning.
+    /// Reads all events in a run's directory, and judges its applications again from their
+    /// histories. A truncated last line is skipped with a warning.
     ///
     /// # Errors
     /// If there are none, their format is newer, or a line before the last is damaged.
     pub fn read(folder: &Path) -> Result<Self, ReplayError> {
         let no_events = |source| match source {
             RecordError::Format { .. } => ReplayError::Format(source),
-            _ => ReplayError::NoEvents { folder: folder.to_path_buf(), source },
+            _ => ReplayError::NoEvents {
+                folder: folder.to_path_buf(),
+                source,
+            },
         };
         let mut events = EventReader::open(folder).map_err(no_events)?;
         let mut analysis = Analysis::new();
@@ -126,10 +139,20 @@ impl Replay {
         let mut findings = analysis.finish();
         findings.warnings.append(&mut histories.warnings);
         if events.was_cut() {
-            findings.warnings.push(format!("the last line of {EVENTS} is cut off: chaos was killed or the disk was full"));
+            findings.warnings.push(format!(
+                "the last line of {EVENTS} is cut off: chaos was killed or the disk was full"
+            ));
         }
-        let left_out = LeftOut { metadata_rows_left_out: budget.left_out(), layer_rows_left_out: layers.left_out() };
-        Ok(Self { folder: folder.to_path_buf(), analysis, findings, left_out })
+        let left_out = LeftOut {
+            metadata_rows_left_out: budget.left_out(),
+            layer_rows_left_out: layers.left_out(),
+        };
+        Ok(Self {
+            folder: folder.to_path_buf(),
+            analysis,
+            findings,
+            left_out,
+        })
     }
 
     /// The run's first event; `None` if it is missing.
@@ -146,13 +169,15 @@ impl Replay {
         &self.analysis
     }
 
-    /// The verdict that the run got when it ended. `None` without a readable `run.json`, which no report needs.
+    /// The verdict that the run got when it ended. `None` without a readable `run.json`, which no
+    /// report needs.
     pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
         #[derive(serde::Deserialize)]
         struct Stored {
             verdict: Verdict,
         }
-        let stored: Stored = serde_json::from_slice(&std::fs::read(self.folder.join(RUN)).ok()?).ok()?;
+        let stored: Stored =
+            serde_json::from_slice(&std::fs::read(self.folder.join(RUN)).ok()?).ok()?;
         Some(stored.verdict)
     }
 
@@ -175,8 +200,17 @@ impl Replay {
     }
 
     pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
-        let location = Place { folder: &self.folder, has_page };
-        Summary { run: self.run(), findings: &self.findings, location, view }.render(colour)
+        let location = Place {
+            folder: &self.folder,
+            has_page,
+        };
+        Summary {
+            run: self.run(),
+            findings: &self.findings,
+            location,
+            view,
+        }
+        .render(colour)
     }
 
     /// Writes the run's page and `incidents.csv` into its folder, and returns the page's path.
@@ -184,7 +218,10 @@ impl Replay {
     /// # Errors
     /// If the run's first event is missing, or the directory is not writable.
     pub fn write_page(&self) -> Result<PathBuf, ReplayError> {
-        let content = page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
+        let content =
+            page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun {
+                folder: self.folder.clone(),
+            })?;
         let path = self.folder.join(REPORT);
         replace(&path, content.as_bytes())?;
         incidents::write(&self.folder, &self.findings)?;
@@ -194,7 +231,11 @@ impl Replay {
     /// The run as a JUnit suite.
     #[must_use]
     pub fn suite(&self) -> Suite<'_> {
-        Suite { run: self.analysis.run(), findings: &self.findings, folder: &self.folder }
+        Suite {
+            run: self.analysis.run(),
+            findings: &self.findings,
+            folder: &self.folder,
+        }
     }
 
     /// The content of `run.json`, derived from the events.
@@ -202,7 +243,9 @@ impl Replay {
     /// # Errors
     /// If the run's first event is missing.
     pub fn json(&self) -> Result<String, ReplayError> {
-        let run = self.analysis.run().ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
+        let run = self.analysis.run().ok_or_else(|| ReplayError::NoRun {
+            folder: self.folder.clone(),
+        })?;
         Ok(document(run, &self.findings, self.left_out)?)
     }
 }
@@ -211,12 +254,16 @@ impl Replay {
 #[cfg(test)]
 pub(crate) fn sample_run(folder: &Path, is_complete: bool) {
     use crate::record::sample::{Pair, Sample};
-    let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
-        Pair("steady", 0, 0),
-        10_000,
-        Some(19_000),
-    );
-    let stream = if is_complete { stream.end(20_000) } else { stream };
+    let stream = Sample::new(&[("steady", 1)])
+        .pairs("steady", 1, 2)
+        .load("steady", -2, 20)
+        .step(1, "kill", "2", 10_000)
+        .gap(Pair("steady", 0, 0), 10_000, Some(19_000));
+    let stream = if is_complete {
+        stream.end(20_000)
+    } else {
+        stream
+    };
     let folder = crate::record::folder::RunFolder::exactly(folder).unwrap();
     let mut results = crate::report::results::Results::create(folder).unwrap();
     for event in &stream.events {
@@ -242,7 +289,10 @@ mod tests {
         let path = root.path().join(REPORT);
         let written = fs::read(&path).unwrap();
         fs::remove_file(&path).unwrap();
-        assert_eq!(Replay::read(root.path()).unwrap().write_page().unwrap(), path);
+        assert_eq!(
+            Replay::read(root.path()).unwrap().write_page().unwrap(),
+            path
+        );
         assert!(written == fs::read(&path).unwrap(), "another page");
     }
 
@@ -260,7 +310,10 @@ mod tests {
         let replay = damaged(|events| &events[..events.len() - 9]);
         assert_eq!(replay.findings().verdict, Verdict::Interrupted);
         let text = replay.text(false, false);
-        assert!(text.contains(" 1/2 ") && text.contains("is cut off"), "{text}");
+        assert!(
+            text.contains(" 1/2 ") && text.contains("is cut off"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -274,6 +327,9 @@ mod tests {
     fn a_directory_without_events_is_an_error_that_names_it() {
         let root = tempfile::tempdir().unwrap();
         let error = Replay::read(root.path()).unwrap_err().to_string();
-        assert!(error.contains("is not the folder of a run: cannot open"), "{error}");
+        assert!(
+            error.contains("is not the folder of a run: cannot open"),
+            "{error}"
+        );
     }
 }

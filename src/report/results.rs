@@ -1,7 +1,8 @@
 //! Writes a run's directory as events arrive, and returns the findings at the end.
 //!
-//! The files depend only on the events, so replaying `facts.jsonl` into another directory gives the same bytes. Call [`Results::write`] per
-//! event, [`Results::tick`] once a second, and [`Results::finish`] after the last event.
+//! The files depend only on the events, so replaying `facts.jsonl` into another directory gives the
+//! same bytes. Call [`Results::write`] per event, [`Results::tick`] once a second, and
+//! [`Results::finish`] after the last event.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,9 @@ use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::record::error::{RecordError, Result};
 use crate::record::event::{Event, TimedEvent};
-use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery, write_recovery_rows};
+use crate::record::files::{
+    Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery, write_recovery_rows,
+};
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
 use crate::report::html::{Content, REPORT, page};
@@ -40,11 +43,16 @@ impl Results {
     pub(crate) fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
         let files = Files::create(&folder, gzip_events)?;
         write_recovery(&folder.file(RECOVERY), &[])?;
-        Ok(Self { folder, files, analysis: Analysis::new(), outage_count: 0 })
+        Ok(Self {
+            folder,
+            files,
+            analysis: Analysis::new(),
+            outage_count: 0,
+        })
     }
 
-    /// Records an event. The first one writes `run.json` with the verdict INTERRUPTED, so that the file is correct if the process dies
-    /// before [`Self::finish`] replaces it.
+    /// Records an event. The first one writes `run.json` with the verdict INTERRUPTED, so that the
+    /// file is correct if the process dies before [`Self::finish`] replaces it.
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
@@ -65,7 +73,10 @@ impl Results {
         let outage_count = self.analysis.stretches();
         if outage_count != self.outage_count && outage_count <= LIVE_ROWS_MAX {
             self.outage_count = outage_count;
-            write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.recovery_rows(false))?;
+            write_recovery_rows(
+                &self.folder.file(RECOVERY),
+                self.analysis.recovery_rows(false),
+            )?;
         }
         self.files.tick()
     }
@@ -75,11 +86,19 @@ impl Results {
     /// # Errors
     /// If a file cannot be written.
     pub fn finish(mut self) -> Result<(RunFolder, Analysis, Findings)> {
-        write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.recovery_rows(true))?;
+        write_recovery_rows(
+            &self.folder.file(RECOVERY),
+            self.analysis.recovery_rows(true),
+        )?;
         for (tag, series) in outage_series(self.analysis.recovery_rows(false)) {
             let start_s = seconds(series.from_us);
             let length_s = seconds(series.until_us - series.from_us);
-            self.files.write_interval(&Interval { tag: &tag, start_s, length_s, histogram: &series.outages })?;
+            self.files.write_interval(&Interval {
+                tag: &tag,
+                start_s,
+                length_s,
+                histogram: &series.outages,
+            })?;
         }
         self.files.tick()?;
         let findings = self.analysis.finish();
@@ -94,25 +113,46 @@ impl Results {
 
     fn write_page(&self, findings: &Findings) -> Result<()> {
         let path = self.folder.file(REPORT);
-        let content = page_of(&self.analysis, findings).map_err(|source| RecordError::Json { path: path.clone(), source })?;
+        let content = page_of(&self.analysis, findings).map_err(|source| RecordError::Json {
+            path: path.clone(),
+            source,
+        })?;
         content.map_or(Ok(()), |content| replace(&path, content.as_bytes()))
     }
 
     fn write_run(&self, findings: &Findings) -> Result<()> {
         incidents::write(self.folder.path(), findings)?;
         let path = self.folder.file(RUN);
-        let Some(run) = self.analysis.run() else { return Ok(()) };
-        let left_out =
-            LeftOut { metadata_rows_left_out: self.files.metadata_rows_left_out(), layer_rows_left_out: self.files.layer_rows_left_out() };
-        let content = document(run, findings, left_out).map_err(|source| RecordError::Json { path: path.clone(), source })?;
+        let Some(run) = self.analysis.run() else {
+            return Ok(());
+        };
+        let left_out = LeftOut {
+            metadata_rows_left_out: self.files.metadata_rows_left_out(),
+            layer_rows_left_out: self.files.layer_rows_left_out(),
+        };
+        let content = document(run, findings, left_out).map_err(|source| RecordError::Json {
+            path: path.clone(),
+            source,
+        })?;
         replace(&path, content.as_bytes())
     }
 }
 
 /// The run's HTML report; `None` if the first event is missing.
-pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::Result<Option<String>, serde_json::Error> {
-    let Some(run) = analysis.run() else { return Ok(None) };
-    page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }).map(Some)
+pub(super) fn page_of(
+    analysis: &Analysis,
+    findings: &Findings,
+) -> std::result::Result<Option<String>, serde_json::Error> {
+    let Some(run) = analysis.run() else {
+        return Ok(None);
+    };
+    page(Content {
+        run,
+        findings,
+        series: &analysis.series(),
+        errors: analysis.errors(),
+    })
+    .map(Some)
 }
 
 /// Outages of one group at one step, and the time that they span.
@@ -126,10 +166,18 @@ struct OutageSeries {
 fn outage_series(rows: impl Iterator<Item = RecoveryRow>) -> BTreeMap<String, OutageSeries> {
     let mut all = BTreeMap::new();
     for row in rows {
-        let (Some(step), Some(from_us), Ok(outage_us)) = (row.step, row.first_due_us, u64::try_from(row.outage_us)) else { continue };
+        let (Some(step), Some(from_us), Ok(outage_us)) =
+            (row.step, row.first_due_us, u64::try_from(row.outage_us))
+        else {
+            continue;
+        };
         let tag = format!("{}/outage/step-{:04}", row.group, step.0);
         let until_us = from_us + row.outage_us;
-        let series = all.entry(tag).or_insert_with(|| OutageSeries { from_us, until_us, outages: LatencyHistogram::new() });
+        let series = all.entry(tag).or_insert_with(|| OutageSeries {
+            from_us,
+            until_us,
+            outages: LatencyHistogram::new(),
+        });
         series.from_us = series.from_us.min(from_us);
         series.until_us = series.until_us.max(until_us);
         series.outages.record(outage_us);
@@ -176,8 +224,16 @@ mod tests {
     }
 
     fn texts(path: &Path) -> BTreeMap<String, String> {
-        let read = |entry: fs::DirEntry| (entry.file_name().into_string().unwrap(), fs::read_to_string(entry.path()).unwrap());
-        fs::read_dir(path).unwrap().map(|entry| read(entry.unwrap())).collect()
+        let read = |entry: fs::DirEntry| {
+            (
+                entry.file_name().into_string().unwrap(),
+                fs::read_to_string(entry.path()).unwrap(),
+            )
+        };
+        fs::read_dir(path)
+            .unwrap()
+            .map(|entry| read(entry.unwrap()))
+            .collect()
     }
 
     #[test]
@@ -186,7 +242,10 @@ mod tests {
         let first = root.path().join("first");
         let second = root.path().join("second");
         let (_, _, findings) = write(&first, &sample().events).finish().unwrap();
-        let events: Vec<TimedEvent> = EventReader::open(&first).unwrap().map(Result::unwrap).collect();
+        let events: Vec<TimedEvent> = EventReader::open(&first)
+            .unwrap()
+            .map(Result::unwrap)
+            .collect();
         let (_, _, replayed) = write(&second, &events).finish().unwrap();
         assert_eq!(serde_json::json!(findings), serde_json::json!(replayed));
         let names: Vec<String> = texts(&first).into_keys().collect();
@@ -213,7 +272,15 @@ mod tests {
     #[test]
     fn run_json_names_the_layer_that_delayed_a_step() {
         let root = tempfile::tempdir().unwrap();
-        write(root.path(), &crate::record::sample::scenarios::killed().probes(0, 2, 5, 1_000, 0).end(40_000).events).finish().unwrap();
+        write(
+            root.path(),
+            &crate::record::sample::scenarios::killed()
+                .probes(0, 2, 5, 1_000, 0)
+                .end(40_000)
+                .events,
+        )
+        .finish()
+        .unwrap();
         let run: serde_json::Value = serde_json::from_str(&texts(root.path())[RUN]).unwrap();
         let delay = serde_json::json!({
             "layer": "detected",
@@ -224,16 +291,31 @@ mod tests {
             "for_ms": 8_976,
             "of_ms": 9_280,
             "is_stuck": false,
-            "in_words": "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it",
+            "in_words": "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its \
+                         session expired and the controller fenced it",
         });
         let table = [
             ("/layers/0/step", serde_json::json!(1)),
             ("/layers/0/held", delay),
-            ("/layers/0/waterfall/stages/0/layer", serde_json::json!("detected")),
-            ("/layers/0/waterfall/stages/2/not_before_ms", serde_json::json!(19_002)),
+            (
+                "/layers/0/waterfall/stages/0/layer",
+                serde_json::json!("detected"),
+            ),
+            (
+                "/layers/0/waterfall/stages/2/not_before_ms",
+                serde_json::json!(19_002),
+            ),
             (
                 "/layers/0/waterfall/segments/5",
-                serde_json::json!({"layer": "route", "node": 3, "group": "steady", "since_ms": 19_040, "for_ms": 5}),
+                serde_json::json!(
+                    {
+                        "layer": "route",
+                        "node": 3,
+                        "group": "steady",
+                        "since_ms": 19_040,
+                        "for_ms": 5
+                    }
+                ),
             ),
             ("/probes/requests/Metadata", serde_json::json!(10)),
         ];
@@ -249,7 +331,10 @@ mod tests {
         drop(write(root.path(), &events[..events.len() - 2]));
         let texts = texts(root.path());
         let run: serde_json::Value = serde_json::from_str(&texts[RUN]).unwrap();
-        assert_eq!((run["verdict"].as_str(), run["ended_at"].is_null()), (Some("INTERRUPTED"), true));
+        assert_eq!(
+            (run["verdict"].as_str(), run["ended_at"].is_null()),
+            (Some("INTERRUPTED"), true)
+        );
         assert_eq!(texts[RECOVERY].lines().count(), 3, "{}", texts[RECOVERY]);
     }
 
@@ -266,18 +351,29 @@ mod tests {
             ("/ended_at", serde_json::json!("2026-11-29T10:00:32.000Z")),
             ("/verdict", serde_json::json!("PASS")),
             ("/reasons", serde_json::json!([])),
-            ("/totals", serde_json::json!({"due": 3200, "sent": 3200, "ok": 3200, "failed": 0, "indeterminate": 0})),
+            (
+                "/totals",
+                serde_json::json!(
+                    {"due": 3200, "sent": 3200, "ok": 3200, "failed": 0, "indeterminate": 0}
+                ),
+            ),
             ("/groups/0/name", serde_json::json!("steady")),
             ("/groups/0/engine", serde_json::json!("native")),
             ("/groups/0/producers", serde_json::json!(2)),
             ("/groups/0/metadata_requests/total", serde_json::json!(0)),
-            ("/groups/0/metadata_requests/by_reason", serde_json::json!({})),
+            (
+                "/groups/0/metadata_requests/by_reason",
+                serde_json::json!({}),
+            ),
             ("/layers", serde_json::json!([])),
             ("/probes", serde_json::json!(null)),
             ("/metadata_rows_left_out", serde_json::json!(0)),
             ("/layer_rows_left_out", serde_json::json!(0)),
             ("/groups/0/first_ack_ms", serde_json::json!(null)),
-            ("/groups/0/latency/baseline/response/p99_us", serde_json::json!(2000)),
+            (
+                "/groups/0/latency/baseline/response/p99_us",
+                serde_json::json!(2000),
+            ),
             ("/steps/0/was_controller", serde_json::json!(true)),
             ("/steps/0/outages/0/outage_ms/max", serde_json::json!(9980)),
             ("/generator/lateness_p50_us", serde_json::json!(800)),
@@ -290,8 +386,18 @@ mod tests {
         for (pointer, value) in table {
             assert_eq!(run.pointer(pointer), Some(&value), "{pointer}");
         }
-        assert!(texts["latency.hlog"].contains("Tag=steady/outage/step-0001,11.995,"), "{}", texts["latency.hlog"]);
-        assert_eq!(texts[RECOVERY].lines().nth(1), Some("1,0,steady,0,orders,0,9950,9995,9997,19000,9005,true"));
-        assert_eq!(texts[RECOVERY].lines().nth(2), Some("1,0,steady,0,orders,1,,,,,0,true"));
+        assert!(
+            texts["latency.hlog"].contains("Tag=steady/outage/step-0001,11.995,"),
+            "{}",
+            texts["latency.hlog"]
+        );
+        assert_eq!(
+            texts[RECOVERY].lines().nth(1),
+            Some("1,0,steady,0,orders,0,9950,9995,9997,19000,9005,true")
+        );
+        assert_eq!(
+            texts[RECOVERY].lines().nth(2),
+            Some("1,0,steady,0,orders,1,,,,,0,true")
+        );
     }
 }

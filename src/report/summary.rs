@@ -17,7 +17,9 @@ use crate::record::event::RunStarted;
 use crate::report::headline::{Headline, HeadlineRow};
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
-use crate::report::problem::{self, Detail, WIDTH, advice_markdown, command_lines, indented, sentences};
+use crate::report::problem::{
+    self, Detail, WIDTH, advice_markdown, command_lines, indented, sentences,
+};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::Table;
@@ -34,7 +36,8 @@ const BYSTANDERS_MIN: usize = 2;
 /// The lines of a summary with one problem, with several, and with several applications.
 const SCREEN_LINES: [usize; 3] = [20, 30, 40];
 
-/// What makes room for the blocks of the worst problems, in this order. Each includes the earlier ones.
+/// What makes room for the blocks of the worst problems, in this order. Each includes the earlier
+/// ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Omitted {
     Nothing,
@@ -66,9 +69,20 @@ pub(crate) struct Summary<'a> {
 impl Summary<'_> {
     pub(crate) fn render(self, colour: bool) -> String {
         let problems = &self.findings.problems;
-        let this = Summary { findings: &self.findings.in_rows(), ..self };
-        let paragraphs = if self.view == View::Markdown { this.markdown(problems) } else { this.text(problems, Style { colour }) };
-        let paragraphs: Vec<String> = paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
+        let this = Summary {
+            findings: &self.findings.in_rows(),
+            ..self
+        };
+        let paragraphs = if self.view == View::Markdown {
+            this.markdown(problems)
+        } else {
+            this.text(problems, Style { colour })
+        };
+        let paragraphs: Vec<String> = paragraphs
+            .iter()
+            .filter(|lines| !lines.is_empty())
+            .map(|lines| lines.join("\n"))
+            .collect();
         paragraphs.join("\n\n") + "\n"
     }
 
@@ -76,37 +90,88 @@ impl Summary<'_> {
         let (rest, is_first_stated) = self.first_line();
         let name = self.name();
         let verdict = self.findings.verdict;
-        let width = WIDTH.saturating_sub(measure_text_width(name) + verdict.word().len() + 2).max(WIDTH / 2);
+        let width = WIDTH
+            .saturating_sub(measure_text_width(name) + verdict.word().len() + 2)
+            .max(WIDTH / 2);
         let (start, rest) = rest.split_at(rest.find(' ').unwrap_or(0) + 1);
         let mut rest = wrapped(rest, width - start.len()).into_iter();
-        let mut top = vec![format!("{}  {}{start}{}", style.heading(name), style.verdict(verdict), rest.next().unwrap_or_default())];
+        let mut top = vec![format!(
+            "{}  {}{start}{}",
+            style.heading(name),
+            style.verdict(verdict),
+            rest.next().unwrap_or_default()
+        )];
         top.extend(wrapped(&Vec::from_iter(rest).join(" "), WIDTH));
 
         if problems.is_empty() {
             let mut below = self.below(problems, Omitted::Nothing, style);
             // The rows follow the first line at once.
-            top.extend(if below[0].is_empty() { std::mem::take(&mut below[1]) } else { Vec::new() });
+            top.extend(if below[0].is_empty() {
+                std::mem::take(&mut below[1])
+            } else {
+                Vec::new()
+            });
             return [vec![top], below].concat();
         }
-        let length =
-            |paragraphs: &Paragraphs| paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.len() + 1).sum::<usize>() - 1;
+        let length = |paragraphs: &Paragraphs| {
+            paragraphs
+                .iter()
+                .filter(|lines| !lines.is_empty())
+                .map(|lines| lines.len() + 1)
+                .sum::<usize>()
+                - 1
+        };
         let has_several = |count: usize| usize::from(count > 1);
-        let available =
-            self.limit(SCREEN_LINES[has_several(problems.len()) * (1 + has_several(apps::overview(self.findings).rows().len()))]);
+        let available = self.limit(
+            SCREEN_LINES[has_several(problems.len())
+                * (1 + has_several(apps::overview(self.findings).rows().len()))],
+        );
         // A doubt about the run must not hide the worst thing that happened to a client.
-        let first_of_client = problems.iter().position(|problem| !matches!(problem.kind, Kind::EndedEarly | Kind::NotMet | Kind::Unknown));
-        let reasons = problems.iter().take_while(|problem| !problem.reasons.is_empty()).count();
-        let needed = reasons.max(first_of_client.map_or(1, |at| at + 1)).min(ITEMS_MAX);
-        let detail = if self.view == View::Screen { Detail::BRIEF } else { Detail::FULL };
+        let first_of_client = problems.iter().position(|problem| {
+            !matches!(
+                problem.kind,
+                Kind::EndedEarly | Kind::NotMet | Kind::Unknown
+            )
+        });
+        let reasons = problems
+            .iter()
+            .take_while(|problem| !problem.reasons.is_empty())
+            .count();
+        let needed = reasons
+            .max(first_of_client.map_or(1, |at| at + 1))
+            .min(ITEMS_MAX);
+        let detail = if self.view == View::Screen {
+            Detail::BRIEF
+        } else {
+            Detail::FULL
+        };
         // Whole observations go last. The table of incidents always stays.
-        let mut attempts = Vec::from([Nothing, Bystanders, GroupsAndNotes, FurtherWarnings, Figures].map(|omitted| (omitted, detail)));
-        attempts.extend((1..OBSERVATIONS_MAX).rev().map(|observations| (Figures, detail.with_observations(observations))));
+        let mut attempts = Vec::from(
+            [
+                Nothing,
+                Bystanders,
+                GroupsAndNotes,
+                FurtherWarnings,
+                Figures,
+            ]
+            .map(|omitted| (omitted, detail)),
+        );
+        attempts.extend(
+            (1..OBSERVATIONS_MAX)
+                .rev()
+                .map(|observations| (Figures, detail.with_observations(observations))),
+        );
         let mut shortest = Vec::new();
         for (omitted, detail) in attempts {
             let blocks = blocks(&top, problems, is_first_stated, detail, style);
             let below = self.below(problems, omitted, style);
             for count in (needed..=problems.len().min(available)).rev() {
-                shortest = [&blocks[..=count], &[self.others(&problems[count..])], &below[..]].concat();
+                shortest = [
+                    &blocks[..=count],
+                    &[self.others(&problems[count..])],
+                    &below[..],
+                ]
+                .concat();
                 if length(&shortest) <= available {
                     return shortest;
                 }
@@ -117,9 +182,16 @@ impl Summary<'_> {
 
     /// The tables, figures and warnings that follow the problems.
     fn below(self, problems: &[Problem], omitted: Omitted, style: Style) -> Paragraphs {
-        let unless = |from: Omitted, lines: Vec<String>| if omitted < from { lines } else { Vec::new() };
+        let unless =
+            |from: Omitted, lines: Vec<String>| if omitted < from { lines } else { Vec::new() };
         let row_lines = |row: &HeadlineRow| {
-            Vec::from_iter(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }))
+            Vec::from_iter(labelled(row.label, &row.text).map(|line| {
+                if row.is_alarming {
+                    style.bad(&line)
+                } else {
+                    line
+                }
+            }))
         };
         let mut rows = self.rows(problems);
         rows.truncate(if omitted < Figures { usize::MAX } else { 1 });
@@ -127,18 +199,33 @@ impl Summary<'_> {
         let (listed, footnotes) = self.listed(problems);
         let mut passed = 0;
         if omitted >= Bystanders {
-            let is_bystander =
-                |row: &[String]| row[1] == Verdict::Pass.word() && !problems.iter().any(|problem| problem.clients.contains(&row[0]));
+            let is_bystander = |row: &[String]| {
+                row[1] == Verdict::Pass.word()
+                    && !problems
+                        .iter()
+                        .any(|problem| problem.clients.contains(&row[0]))
+            };
             passed = applications.remove_rows(is_bystander, BYSTANDERS_MIN);
         }
         let passed = Vec::from_iter((passed > 0).then(|| format!("{passed} more passed.")));
-        let mut below = vec![[text_lines(applications, style), passed].concat(), rows.iter().flat_map(row_lines).collect()];
+        let mut below = vec![
+            [text_lines(applications, style), passed].concat(),
+            rows.iter().flat_map(row_lines).collect(),
+        ];
         below.push(unless(GroupsAndNotes, prose(&self.notes(problems))));
         below.extend(self.load_limit().map(limit_lines));
-        below.push(unless(GroupsAndNotes, text_lines(consumer_groups::overview(self.findings), style)));
+        below.push(unless(
+            GroupsAndNotes,
+            text_lines(consumer_groups::overview(self.findings), style),
+        ));
         below.push([text_lines(table(&listed), style), prose(&footnotes)].concat());
         if self.view == View::Details {
-            below.extend(self.findings.by_severity().into_iter().map(explanation_lines));
+            below.extend(
+                self.findings
+                    .by_severity()
+                    .into_iter()
+                    .map(explanation_lines),
+            );
             below.push(text::details(self.run, self.findings, style));
         }
         below.push(self.ending_text(problems, omitted, style));
@@ -148,43 +235,78 @@ impl Summary<'_> {
     /// The problems that have no room for a block.
     fn others(self, problems: &[Problem]) -> Vec<String> {
         let mut lines = Vec::new();
-        for effect in self.limited(problems.iter().map(|problem| problem.effect.clone()).collect()) {
-            lines.extend(labelled(if lines.is_empty() { "Also" } else { "" }, &effect));
+        for effect in self.limited(
+            problems
+                .iter()
+                .map(|problem| problem.effect.clone())
+                .collect(),
+        ) {
+            lines.extend(labelled(
+                if lines.is_empty() { "Also" } else { "" },
+                &effect,
+            ));
         }
         lines
     }
 
     fn markdown(self, problems: &[Problem]) -> Paragraphs {
         let (rest, is_first_stated) = self.first_line();
-        let mut paragraphs = vec![vec![format!("## {}: {}{}", escape(self.name()), self.findings.verdict.word(), escape(&rest))]];
+        let mut paragraphs = vec![vec![format!(
+            "## {}: {}{}",
+            escape(self.name()),
+            self.findings.verdict.word(),
+            escape(&rest)
+        )]];
         for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
             if at > 0 || !is_first_stated {
-                paragraphs.push(vec![format!("### {}", escape(&capitalize(&problem.effect)))]);
+                paragraphs.push(vec![format!(
+                    "### {}",
+                    escape(&capitalize(&problem.effect))
+                )]);
             }
             paragraphs.extend(problem.markdown());
         }
-        paragraphs.push(Vec::from_iter(
-            (problems.len() > INCIDENTS_MAX).then(|| format!("{} more in run.json.", problems.len() - INCIDENTS_MAX)),
-        ));
+        paragraphs.push(Vec::from_iter((problems.len() > INCIDENTS_MAX).then(
+            || format!("{} more in run.json.", problems.len() - INCIDENTS_MAX),
+        )));
         if !problems.is_empty() {
             paragraphs.push(vec!["### Figures".to_owned()]);
         }
         paragraphs.push(markdown_lines(&self.applications(problems)));
         let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
-        let mut items = Vec::from_iter(self.rows(problems).iter().map(|row| item(row.label, &row.text)));
+        let mut items = Vec::from_iter(
+            self.rows(problems)
+                .iter()
+                .map(|row| item(row.label, &row.text)),
+        );
         items.extend(self.notes(problems).iter().map(|note| item("Note", note)));
-        items.extend(text::head::all_warnings(self.findings).iter().map(|warning| item("Warning", warning)));
+        items.extend(
+            text::head::all_warnings(self.findings)
+                .iter()
+                .map(|warning| item("Warning", warning)),
+        );
         paragraphs.push(items);
         if let Some(limit) = self.load_limit() {
-            paragraphs.push(vec![format!("**Limit.** {}", escape(&capitalize(&limit.sentence())))]);
-            paragraphs.extend(limit.advice.iter().flat_map(|advice| advice_markdown("", advice)));
+            paragraphs.push(vec![format!(
+                "**Limit.** {}",
+                escape(&capitalize(&limit.sentence()))
+            )]);
+            paragraphs.extend(
+                limit
+                    .advice
+                    .iter()
+                    .flat_map(|advice| advice_markdown("", advice)),
+            );
         }
         let (listed, footnotes) = self.listed(problems);
         let mut table = Table::new(&INCIDENT_COLUMNS);
         for incident in &listed {
             table.row(cells(incident, usize::MAX));
         }
-        paragraphs.extend([markdown_lines(&consumer_groups::overview(self.findings)), markdown_lines(&table)]);
+        paragraphs.extend([
+            markdown_lines(&consumer_groups::overview(self.findings)),
+            markdown_lines(&table),
+        ]);
         paragraphs.push(footnotes.iter().map(|footnote| escape(footnote)).collect());
         paragraphs
     }
@@ -192,22 +314,40 @@ impl Summary<'_> {
     /// What follows the verdict, and whether that is the effect of the first problem.
     fn first_line(self) -> (String, bool) {
         let (text, is_effect) = match problem::worst(self.findings) {
-            None => (format!(" ({})", Headline::of(self.findings).qualifier), false),
-            Some((text, is_effect)) => (format!("{} {text}", problem::connective(self.findings.verdict)), is_effect),
+            None => (
+                format!(" ({})", Headline::of(self.findings).qualifier),
+                false,
+            ),
+            Some((text, is_effect)) => (
+                format!("{} {text}", problem::connective(self.findings.verdict)),
+                is_effect,
+            ),
         };
-        let unchecked = problem::unchecked_losses(self.findings).map(|remark| format!("; {remark}"));
+        let unchecked =
+            problem::unchecked_losses(self.findings).map(|remark| format!("; {remark}"));
         (text + &unchecked.unwrap_or_default(), is_effect)
     }
 
     /// One application without problems has its rows instead.
     fn applications(self, problems: &[Problem]) -> Table {
         let table = apps::overview(self.findings);
-        if table.rows().len() > 1 || !problems.is_empty() { table } else { Table::new(&[]) }
+        if table.rows().len() > 1 || !problems.is_empty() {
+            table
+        } else {
+            Table::new(&[])
+        }
     }
 
     /// What only feeds or checks an application is a detail.
     fn rows(self, problems: &[Problem]) -> Vec<HeadlineRow> {
-        let Headline { flows, apps, commands, feeder, rows, .. } = Headline::of(self.findings);
+        let Headline {
+            flows,
+            apps,
+            commands,
+            feeder,
+            rows,
+            ..
+        } = Headline::of(self.findings);
         let is_detailed = self.view == View::Details;
         let mut all = Vec::new();
         if is_detailed || self.applications(problems).rows().is_empty() {
@@ -216,7 +356,10 @@ impl Summary<'_> {
         if is_detailed {
             all.extend(commands);
         }
-        let has_problem = problems.iter().flat_map(|problem| &problem.clients).any(|client| self.is_producer_group(client));
+        let has_problem = problems
+            .iter()
+            .flat_map(|problem| &problem.clients)
+            .any(|client| self.is_producer_group(client));
         if is_detailed || has_problem {
             all.extend(feeder);
         }
@@ -225,7 +368,10 @@ impl Summary<'_> {
     }
 
     fn is_producer_group(&self, name: &str) -> bool {
-        self.findings.groups.iter().any(|group| group.name == name && group.engine != crate::record::apps::APP_ENGINE)
+        self.findings
+            .groups
+            .iter()
+            .any(|group| group.name == name && group.engine != crate::record::apps::APP_ENGINE)
     }
 
     fn load_limit(&self) -> Option<&Limit> {
@@ -237,11 +383,17 @@ impl Summary<'_> {
     }
 
     fn limit(self, on_screen: usize) -> usize {
-        if self.view == View::Details { usize::MAX } else { on_screen }
+        if self.view == View::Details {
+            usize::MAX
+        } else {
+            on_screen
+        }
     }
 
     fn limited(self, mut items: Vec<String>) -> Vec<String> {
-        let more = items.split_off(self.limit(ITEMS_MAX).min(items.len())).len();
+        let more = items
+            .split_off(self.limit(ITEMS_MAX).min(items.len()))
+            .len();
         if more > 0 {
             items.push(format!("{more} more with --details"));
         }
@@ -260,9 +412,11 @@ impl Summary<'_> {
         self.limited(notes)
     }
 
-    /// The worst incidents in order of time, and the remarks below them. Applications have their own table.
+    /// The worst incidents in order of time, and the remarks below them. Applications have their
+    /// own table.
     fn listed(&self, problems: &[Problem]) -> (Vec<&Incident>, Vec<String>) {
-        let is_subject = |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
+        let is_subject =
+            |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
         let has_apps = !self.applications(problems).rows().is_empty();
         let is_stated = match &self.findings.incidents[..] {
             [only] if only.is_of_group() => !problems.is_empty(),
@@ -272,37 +426,81 @@ impl Summary<'_> {
             return (Vec::new(), Vec::new());
         }
         let mut listed = self.findings.by_severity();
-        listed.extend(self.findings.incidents.iter().filter(|incident| incident.cause == Cause::None));
+        listed.extend(
+            self.findings
+                .incidents
+                .iter()
+                .filter(|incident| incident.cause == Cause::None),
+        );
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
         listed.order_by_key(|incident| (incident.incident, incident.is_of_group()));
-        let stalling = rest.iter().filter(|incident| incident.stalled_pairs > 0 || incident.is_hang).count();
-        let more = (!rest.is_empty()).then(|| format!("{} more with --details, {stalling} of them with an outage.", rest.len()));
-        (listed, more.into_iter().chain(self.limited(overlaps(self.findings))).collect())
+        let stalling = rest
+            .iter()
+            .filter(|incident| incident.stalled_pairs > 0 || incident.is_hang)
+            .count();
+        let more = (!rest.is_empty()).then(|| {
+            format!(
+                "{} more with --details, {stalling} of them with an outage.",
+                rest.len()
+            )
+        });
+        (
+            listed,
+            more.into_iter()
+                .chain(self.limited(overlaps(self.findings)))
+                .collect(),
+        )
     }
 
     fn ending_text(self, problems: &[Problem], omitted: Omitted, style: Style) -> Vec<String> {
         let mut warnings = text::head::all_warnings(self.findings);
-        let more = warnings.split_off(self.limit(if omitted < FurtherWarnings { ITEMS_MAX } else { 1 }).min(warnings.len())).len();
+        let more = warnings
+            .split_off(
+                self.limit(if omitted < FurtherWarnings {
+                    ITEMS_MAX
+                } else {
+                    1
+                })
+                .min(warnings.len()),
+            )
+            .len();
         if more > 0
             && let Some(last) = warnings.last_mut()
         {
             *last += &format!(" ({more} more with --details)");
         }
-        let mut end: Vec<String> =
-            warnings.iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)).collect();
+        let mut end: Vec<String> = warnings
+            .iter()
+            .flat_map(|warning| labelled("Warning", warning))
+            .map(|line| style.warning(&line))
+            .collect();
         let Place { folder, has_page } = self.location;
-        let (label, path) = if has_page { ("Report", folder.join(REPORT)) } else { ("Files", folder.to_path_buf()) };
+        let (label, path) = if has_page {
+            ("Report", folder.join(REPORT))
+        } else {
+            ("Files", folder.to_path_buf())
+        };
         end.push(format!("{label:LABEL_WIDTH$}{}", path.display()));
-        let needs_hint = self.view == View::Screen && (problems.is_empty() || omitted >= GroupsAndNotes);
+        let needs_hint =
+            self.view == View::Screen && (problems.is_empty() || omitted >= GroupsAndNotes);
         if needs_hint {
-            end.push(style.faint("For all tables, run `chaos report --details` on that directory."));
+            end.push(
+                style.faint("For all tables, run `chaos report --details` on that directory."),
+            );
         }
         end
     }
 }
 
-/// The first line, and a block for each problem. If the first line is the effect of the first problem, that block joins it.
-fn blocks(top: &[String], problems: &[Problem], is_first_stated: bool, detail: Detail, style: Style) -> Paragraphs {
+/// The first line, and a block for each problem. If the first line is the effect of the first
+/// problem, that block joins it.
+fn blocks(
+    top: &[String],
+    problems: &[Problem],
+    is_first_stated: bool,
+    detail: Detail,
+    style: Style,
+) -> Paragraphs {
     let mut blocks = vec![top.to_vec()];
     for (position, problem) in problems.iter().enumerate() {
         let lines = problem.lines(detail);
@@ -310,7 +508,13 @@ fn blocks(top: &[String], problems: &[Problem], is_first_stated: bool, detail: D
             blocks[0].extend(lines);
             blocks.push(Vec::new());
         } else {
-            blocks.push(prose(&[capitalize(&problem.effect)]).iter().map(|line| style.heading(line)).chain(lines).collect());
+            blocks.push(
+                prose(&[capitalize(&problem.effect)])
+                    .iter()
+                    .map(|line| style.heading(line))
+                    .chain(lines)
+                    .collect(),
+            );
         }
     }
     blocks
@@ -318,31 +522,53 @@ fn blocks(top: &[String], problems: &[Problem], is_first_stated: bool, detail: D
 
 /// An incident's explanation, and all that changed.
 fn explanation_lines(incident: &Incident) -> Vec<String> {
-    let changes = incident.changes.iter().map(|change| format!("{}: {}", capitalize(&change.time()), change.description));
+    let changes = incident
+        .changes
+        .iter()
+        .map(|change| format!("{}: {}", capitalize(&change.time()), change.description));
     let label = format!("Incident {}", incident.incident);
-    labelled(&label, &incident.explanation).chain(changes.flat_map(|change| labelled("Changed", &change))).collect()
+    labelled(&label, &incident.explanation)
+        .chain(changes.flat_map(|change| labelled("Changed", &change)))
+        .collect()
 }
 
 pub(super) fn limit_lines(limit: &Limit) -> Vec<String> {
     let mut lines = Vec::from_iter(labelled("Limit", &limit.sentence()));
     if let Some(advice) = &limit.advice {
         lines.extend(labelled("Advice", &sentences(advice)));
-        lines.extend(advice.command.iter().flat_map(|command| command_lines("Try", command, LABEL_WIDTH)));
+        lines.extend(
+            advice
+                .command
+                .iter()
+                .flat_map(|command| command_lines("Try", command, LABEL_WIDTH)),
+        );
     }
     lines
 }
 
 /// Removes the two-column indent that tables have elsewhere.
 fn text_lines(table: Table, style: Style) -> Vec<String> {
-    table.within(WIDTH + 2).lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect()
+    table
+        .within(WIDTH + 2)
+        .lines(style)
+        .iter()
+        .map(|line| line.replacen("  ", "", 1))
+        .collect()
 }
 
 fn markdown_lines(table: &Table) -> Vec<String> {
-    markdown::table(table).unwrap_or_default().lines().map(str::to_owned).collect()
+    markdown::table(table)
+        .unwrap_or_default()
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 fn prose(sentences: &[String]) -> Vec<String> {
-    sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect()
+    sentences
+        .iter()
+        .flat_map(|sentence| wrapped(sentence, WIDTH))
+        .collect()
 }
 
 pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> + use<> {
@@ -351,15 +577,24 @@ pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> 
 
 fn table(incidents: &[&Incident]) -> Table {
     let titles = INCIDENT_COLUMNS;
-    let width =
-        |at: usize| incidents.iter().map(|incident| measure_text_width(&cells(incident, 0)[at])).fold(titles[at].len(), usize::max) + 2;
+    let width = |at: usize| {
+        incidents
+            .iter()
+            .map(|incident| measure_text_width(&cells(incident, 0)[at]))
+            .fold(titles[at].len(), usize::max)
+            + 2
+    };
     // A long name wraps, and leaves room for the causes.
     let available = WIDTH.saturating_sub(width(0).min(WIDTH / 2) + width(1) + width(2));
     let mut table = Table::new(&titles);
     for incident in incidents {
         let mut row = cells(incident, available);
         for term in std::mem::take(&mut row[3]).split(" + ") {
-            let term = if row[3].is_empty() { term.to_owned() } else { format!(" + {term}") };
+            let term = if row[3].is_empty() {
+                term.to_owned()
+            } else {
+                format!(" + {term}")
+            };
             if !row[3].is_empty() && row[3].len() + term.len() > available {
                 table.row(std::mem::take(&mut row));
             }
@@ -373,12 +608,22 @@ fn table(incidents: &[&Incident]) -> Table {
 fn cells(incident: &Incident, available: usize) -> [String; 4] {
     let longest = match incident.longest_outage_ms {
         0 => "-".to_owned(),
-        ms => format!("{}{}", if incident.is_open() { "> " } else { "" }, moment_ms(ms)),
+        ms => format!(
+            "{}{}",
+            if incident.is_open() { "> " } else { "" },
+            moment_ms(ms)
+        ),
     };
-    [format!("{} {}", incident.incident, incident.name), incident.stalled_text(), longest, causes(incident, available)]
+    [
+        format!("{} {}", incident.incident, incident.name),
+        incident.stalled_text(),
+        longest,
+        causes(incident, available),
+    ]
 }
 
-/// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only while there is room.
+/// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only
+/// while there is room.
 fn causes(incident: &Incident, available: usize) -> String {
     let tenths = |ms: i64| (ms + 50) / 100;
     let total_ms = incident.longest_outage_ms;
@@ -388,15 +633,25 @@ fn causes(incident: &Incident, available: usize) -> String {
         return incident.cause.label();
     }
     loop {
-        let mut terms: Vec<(String, i64)> = parts.iter().map(|(cause, ms)| (cause.label(), tenths(*ms))).collect();
-        terms.push(("other".to_owned(), tenths(total_ms) - terms.iter().map(|(_, tenths)| tenths).sum::<i64>()));
+        let mut terms: Vec<(String, i64)> = parts
+            .iter()
+            .map(|(cause, ms)| (cause.label(), tenths(*ms)))
+            .collect();
+        terms.push((
+            "other".to_owned(),
+            tenths(total_ms) - terms.iter().map(|(_, tenths)| tenths).sum::<i64>(),
+        ));
         let terms = terms
             .iter()
             .filter(|(_, part)| 100 * part > tenths(total_ms))
             .map(|(label, tenths)| format!("{label} {}", moment_ms(100 * tenths)));
         let text = terms.collect::<Vec<_>>().join(" + ");
-        let minor = (0..parts.len()).filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < total_ms);
-        match minor.min_by_key(|at| parts[*at].1).filter(|_| text.len() > available) {
+        let minor = (0..parts.len())
+            .filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < total_ms);
+        match minor
+            .min_by_key(|at| parts[*at].1)
+            .filter(|_| text.len() > available)
+        {
             Some(smallest) => {
                 parts.remove(smallest);
             }

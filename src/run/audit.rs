@@ -1,4 +1,5 @@
-//! Reads the topics back after the load and emits the results as events. The checks are in `crate::audit`.
+//! Reads the topics back after the load and emits the results as events. The checks are in
+//! `crate::audit`.
 //!
 //! The conductor calls this once faults are healed and clients are closed.
 
@@ -22,14 +23,31 @@ use crate::ui::Screen;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
-pub(super) async fn audit(plan: &Scenario, cluster: &dyn Deployment, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &EventSink) {
-    ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect_tree();
+pub(super) async fn audit(
+    plan: &Scenario,
+    cluster: &dyn Deployment,
+    ledger: &Ledger,
+    clock: &Clock,
+    screen: &Screen,
+    sink: &EventSink,
+) {
+    ledger.claims().deleted = flatten(&plan.steps)
+        .iter()
+        .filter_map(|step| step.operation.subject.deleted_topic().cloned())
+        .collect_tree();
     let index = Arc::new(ledger.take());
     let brokers = match plan.existing.as_ref().zip(cluster.current_servers()) {
-        Some((existing, servers)) => reader::Brokers::Advertised { cluster_id: existing.cluster_id.clone(), servers },
-        None => {
-            reader::Brokers::Known(cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree())
-        }
+        Some((existing, servers)) => reader::Brokers::Advertised {
+            cluster_id: existing.cluster_id.clone(),
+            servers,
+        },
+        None => reader::Brokers::Known(
+            cluster
+                .nodes()
+                .iter()
+                .filter_map(|node| Some((node.id, node.client_listener.clone()?)))
+                .collect_tree(),
+        ),
     };
     let job = reader::Job {
         clock: clock.clone(),
@@ -51,8 +69,14 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Deployment, ledger: &Le
             }
         }
     };
-    let lacks_header = |group: &str| plan.content_of(group).is_some_and(|content| !content.has_id_header);
-    let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
+    let lacks_header = |group: &str| {
+        plan.content_of(group)
+            .is_some_and(|content| !content.has_id_header)
+    };
+    let unidentified = plan
+        .producers
+        .iter()
+        .filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
     let context = events::AuditContext {
         took: clock.now().since(began),
         refused: ledger.refused(),
@@ -67,7 +91,18 @@ fn stage(index: &Index, progress: &reader::Progress) -> String {
     let read = progress.partitions_read.load(Ordering::Relaxed);
     let all = progress.partitions.load(Ordering::Relaxed);
     // The index counts only the plan's producers, not applications.
-    let expected = if sent > 0 && sent >= records { format!(" of about {}", grouped(sent)) } else { String::new() };
-    let partitions = if all > 0 { format!(", {read} of {all} partitions") } else { String::new() };
-    format!("auditing topics: {}{expected} records{partitions}", grouped(records))
+    let expected = if sent > 0 && sent >= records {
+        format!(" of about {}", grouped(sent))
+    } else {
+        String::new()
+    };
+    let partitions = if all > 0 {
+        format!(", {read} of {all} partitions")
+    } else {
+        String::new()
+    };
+    format!(
+        "auditing topics: {}{expected} records{partitions}",
+        grouped(records)
+    )
 }

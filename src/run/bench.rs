@@ -1,6 +1,7 @@
 //! Runs a benchmark on one cluster. Each of its runs is an ordinary run, with topics of its own.
 //!
-//! A run starts while the load of the one before it is still on, so that credit, queues and caches cannot recover between them.
+//! A run starts while the load of the one before it is still on, so that credit, queues and caches
+//! cannot recover between them.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,10 @@ use tokio_util::sync::CancellationToken;
 use super::compare::RUNS;
 use super::disk::disk_use;
 use super::handover::Handover;
-use super::{Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Series, Site, capabilities, check_cluster};
+use super::{
+    Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Series, Site, capabilities,
+    check_cluster,
+};
 use crate::analyze::bench::{Bench, BenchRun, Purpose, Variation};
 use crate::analyze::findings::Verdict;
 use crate::clock::{Moment, millis};
@@ -22,7 +26,8 @@ use crate::plan::{Parsed, Scenario};
 use crate::record::run::RunStarted;
 use crate::ui::colour::Tone;
 
-/// A run may fill this share of the space above the reserve. The brokers delete the topics of the one before it with a delay.
+/// A run may fill this share of the space above the reserve. The brokers delete the topics of the
+/// one before it with a delay.
 const DISK_SHARE: f64 = 0.4;
 
 /// One run starts, one has its load on, and one deletes its topics.
@@ -39,10 +44,13 @@ struct Current {
 }
 
 impl Current {
-    /// Whether it failed before its load, and a limit on connections or partitions can explain that. A trial's topic may be refused anyway.
+    /// Whether it failed before its load, and a limit on connections or partitions can explain
+    /// that. A trial's topic may be refused anyway.
     fn may_start_alone(&self, error: &anyhow::Error) -> bool {
         let is_of_cluster = match error.downcast_ref() {
-            Some(RunError::Topics(error)) => error.code().is_none() || !matches!(self.run.variation.purpose, Purpose::Trial(_)),
+            Some(RunError::Topics(error)) => {
+                error.code().is_none() || !matches!(self.run.variation.purpose, Purpose::Trial(_))
+            }
             Some(RunError::Cluster(error)) => !error.is_request_fault(),
             other => matches!(other, Some(RunError::TopicsNotAgreed { .. })),
         };
@@ -50,14 +58,31 @@ impl Current {
     }
 
     fn into_run(self, began: Moment) -> BenchRun {
-        let (steady, is_continuous) = self.handover.started.get().copied().unwrap_or((began, false));
-        let controller_wait_ms = self.handover.controller_wait.get().copied().map_or(0, millis);
-        BenchRun { start_ms: millis(steady.since(began)), is_continuous, controller_wait_ms, ..self.run }
+        let (steady, is_continuous) = self
+            .handover
+            .started
+            .get()
+            .copied()
+            .unwrap_or((began, false));
+        let controller_wait_ms = self
+            .handover
+            .controller_wait
+            .get()
+            .copied()
+            .map_or(0, millis);
+        BenchRun {
+            start_ms: millis(steady.since(began)),
+            is_continuous,
+            controller_wait_ms,
+            ..self.run
+        }
     }
 }
 
 fn can_overlap(bench: &Bench, variation: &Variation) -> bool {
-    bench.can_overlap && variation.measurement.is_some() && !matches!(variation.purpose, Purpose::BrokerDown(_))
+    bench.can_overlap
+        && variation.measurement.is_some()
+        && !matches!(variation.purpose, Purpose::BrokerDown(_))
 }
 
 pub(crate) struct BenchRunner<'a> {
@@ -74,24 +99,41 @@ pub(crate) struct BenchRunner<'a> {
 
 impl BenchRunner<'_> {
     /// Rejects a plan that could not run, before anything starts.
-    pub(crate) fn check(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<(), RunError> {
+    pub(crate) fn check(
+        plan: &Scenario,
+        site: Site<'_>,
+        permissions: Permissions,
+    ) -> Result<(), RunError> {
         permissions.check_programs(plan)?;
         check_cluster(site.existing, permissions, plan)?;
         if site.existing.is_none() {
-            capabilities::check(plan, |capability| runtime::DEFAULT.supports(&plan.cluster, capability))?;
+            capabilities::check(plan, |capability| {
+                runtime::DEFAULT.supports(&plan.cluster, capability)
+            })?;
         }
         super::warnings(plan).map(drop)
     }
 
-    /// The number of records that a run may write without filling the brokers' disks, if their free space is known.
-    pub(crate) async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Result<Option<u64>, RunError> {
-        if site.existing.is_some_and(|existing| existing.skips_disk_estimate) {
+    /// The number of records that a run may write without filling the brokers' disks, if their free
+    /// space is known.
+    pub(crate) async fn records_that_fit(
+        plan: &Scenario,
+        site: Site<'_>,
+    ) -> Result<Option<u64>, RunError> {
+        if site
+            .existing
+            .is_some_and(|existing| existing.skips_disk_estimate)
+        {
             return Ok(None);
         }
-        Ok(disk_use(plan, site).await?.records_that_fit().map(|records| ((DISK_SHARE * records) as u64).max(1)))
+        Ok(disk_use(plan, site)
+            .await?
+            .records_that_fit()
+            .map(|records| ((DISK_SHARE * records) as u64).max(1)))
     }
 
-    /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any case.
+    /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any
+    /// case.
     pub(crate) async fn run(&self, bench: &mut Bench) -> anyhow::Result<()> {
         self.series.execute(self.runs(bench)).await
     }
@@ -113,13 +155,32 @@ impl BenchRunner<'_> {
         let mut must_run_alone = false;
         loop {
             if current.is_none() && running.len() < RUNS_AT_ONCE {
-                match bench.results().next.filter(|_| outcome.is_ok() && self.series.may_continue()) {
-                    Some(next) if running.is_empty() || (can_overlap(bench, &next) && next.pause.is_zero() && !must_run_alone) => {
+                match bench
+                    .results()
+                    .next
+                    .filter(|_| outcome.is_ok() && self.series.may_continue())
+                {
+                    Some(next)
+                        if running.is_empty()
+                            || (can_overlap(bench, &next)
+                                && next.pause.is_zero()
+                                && !must_run_alone) =>
+                    {
                         let index = bench.runs.len();
                         let is_shared = can_overlap(bench, &next);
-                        let started = current.insert(self.begin(bench, next.clone(), previous.clone(), !running.is_empty()));
+                        let started = current.insert(self.begin(
+                            bench,
+                            next.clone(),
+                            previous.clone(),
+                            !running.is_empty(),
+                        ));
                         let handover = Arc::clone(&started.handover);
-                        running.push(async move { (index, Box::pin(self.run_one(index, &next, is_shared, handover)).await) });
+                        running.push(async move {
+                            (
+                                index,
+                                Box::pin(self.run_one(index, &next, is_shared, handover)).await,
+                            )
+                        });
                     }
                     _ => {
                         if let Some(item) = &previous {
@@ -128,13 +189,26 @@ impl BenchRunner<'_> {
                     }
                 }
             }
-            let measuring = current.as_ref().map(|current| Arc::clone(&current.handover)).filter(|handover| !handover.end.is_cancelled());
+            let measuring = current
+                .as_ref()
+                .map(|current| Arc::clone(&current.handover))
+                .filter(|handover| !handover.end.is_cancelled());
             let (index, ended) = tokio::select! {
-                Some(handover) = async { measuring.as_ref()?.measured.cancelled().await; measuring.as_ref() } => {
-                    match current.take_if(|current| current.hands_over && handover.result.get().is_some()) {
+                Some(handover) = async {
+                    measuring.as_ref()?.measured.cancelled().await; measuring.as_ref()
+                } => {
+                    match current.take_if(
+                        |current| current.hands_over && handover.result.get().is_some()
+                    ) {
                         Some(measured) => {
                             previous = Some(handover.end.clone());
-                            self.add(bench, BenchRun { load_test: handover.result.get().cloned(), ..measured.into_run(began) });
+                            self.add(
+                                bench,
+                                BenchRun {
+                                    load_test: handover.result.get().cloned(),
+                                    ..measured.into_run(began)
+                                }
+                            );
                         }
                         None => handover.end.cancel(),
                     }
@@ -147,7 +221,10 @@ impl BenchRunner<'_> {
             if let (Some(new), Err(error)) = (&new, &ended)
                 && new.may_start_alone(error)
             {
-                let text = format!("run {} could not start beside another, so the runs no longer overlap: {error}", index + 1);
+                let text = format!(
+                    "run {} could not start beside another, so the runs no longer overlap: {error}",
+                    index + 1
+                );
                 self.series.screen.note(Tone::Warning, &text);
                 // If it stays, the next attempt reports that.
                 let _ = std::fs::remove_dir_all(self.folder.join(directory(index)));
@@ -157,7 +234,12 @@ impl BenchRunner<'_> {
             let new = new.map(|current| current.into_run(began));
             first = first.or_else(|| ended.as_ref().ok()?.taken.started().cloned());
             outcome = outcome.and(self.complete(bench, index, new, ended));
-            outcome = outcome.and(first.iter().filter(|_| !bench.runs.is_empty()).try_for_each(|first| (self.save)(bench, first)));
+            outcome = outcome.and(
+                first
+                    .iter()
+                    .filter(|_| !bench.runs.is_empty())
+                    .try_for_each(|first| (self.save)(bench, first)),
+            );
             if let Some(current) = current.as_ref()
                 && outcome.is_err()
             {
@@ -166,27 +248,69 @@ impl BenchRunner<'_> {
         }
     }
 
-    fn begin(&self, bench: &Bench, variation: Variation, previous: Option<CancellationToken>, is_beside_others: bool) -> Current {
-        let Variation { measurement, names_limit, .. } = variation;
-        self.series.screen.note(Tone::Plain, &format!("run {}, {}: starting", bench.runs.len() + 1, variation.describe()));
-        let metrics = if names_limit { self.metrics.clone() } else { MetricsEndpoints::default() };
+    fn begin(
+        &self,
+        bench: &Bench,
+        variation: Variation,
+        previous: Option<CancellationToken>,
+        is_beside_others: bool,
+    ) -> Current {
+        let Variation {
+            measurement,
+            names_limit,
+            ..
+        } = variation;
+        self.series.screen.note(
+            Tone::Plain,
+            &format!(
+                "run {}, {}: starting",
+                bench.runs.len() + 1,
+                variation.describe()
+            ),
+        );
+        let metrics = if names_limit {
+            self.metrics.clone()
+        } else {
+            MetricsEndpoints::default()
+        };
         Current {
-            handover: Arc::new(Handover { measurement, names_limit, metrics, previous, ..Handover::default() }),
+            handover: Arc::new(Handover {
+                measurement,
+                names_limit,
+                metrics,
+                previous,
+                ..Handover::default()
+            }),
             hands_over: can_overlap(bench, &variation) && !names_limit,
             is_beside_others,
             run: BenchRun::new(directory(bench.runs.len()), variation),
         }
     }
 
-    async fn run_one(&self, index: usize, variation: &Variation, is_shared: bool, handover: Arc<Handover>) -> anyhow::Result<Ended> {
+    async fn run_one(
+        &self,
+        index: usize,
+        variation: &Variation,
+        is_shared: bool,
+        handover: Arc<Handover>,
+    ) -> anyhow::Result<Ended> {
         let _ = tokio::time::timeout(variation.pause, self.series.stop.requested()).await;
         // On an existing cluster, every run has a prefix.
-        let namespace = (is_shared && self.series.cluster().is_some()).then(|| format!("run{}-", index + 1));
+        let namespace =
+            (is_shared && self.series.cluster().is_some()).then(|| format!("run{}-", index + 1));
         let plan = (self.plan)(variation, namespace.as_deref())?;
-        let mut options = RunOptions::new(&plan, self.site, self.permissions, Some(self.folder.join(directory(index))));
+        let mut options = RunOptions::new(
+            &plan,
+            self.site,
+            self.permissions,
+            Some(self.folder.join(directory(index))),
+        );
         options.lent = self.series.cluster();
         options.handover = Some(handover);
-        let ended = self.series.run(&options, &self.series.screen.of_a_part()).await?;
+        let ended = self
+            .series
+            .run(&options, &self.series.screen.of_a_part())
+            .await?;
         if let Some(namespace) = namespace
             && self.series.may_continue()
         {
@@ -196,16 +320,31 @@ impl BenchRunner<'_> {
     }
 
     /// `new` is the run, unless the benchmark has it already.
-    fn complete(&self, bench: &mut Bench, index: usize, mut new: Option<BenchRun>, ended: anyhow::Result<Ended>) -> anyhow::Result<()> {
+    fn complete(
+        &self,
+        bench: &mut Bench,
+        index: usize,
+        mut new: Option<BenchRun>,
+        ended: anyhow::Result<Ended>,
+    ) -> anyhow::Result<()> {
         let ended = match ended {
             Ok(ended) => ended,
             Err(error) => {
                 // A policy can forbid the topic of a trial.
                 let is_refused = matches!(error.downcast_ref(), Some(RunError::Topics(_)));
-                let Some(run) = new.filter(|run| is_refused && matches!(run.variation.purpose, Purpose::Trial(_))) else {
+                let Some(run) = new
+                    .filter(|run| is_refused && matches!(run.variation.purpose, Purpose::Trial(_)))
+                else {
                     return Err(error);
                 };
-                self.add(bench, BenchRun { run: None, problem: Some(error.to_string()), ..run });
+                self.add(
+                    bench,
+                    BenchRun {
+                        run: None,
+                        problem: Some(error.to_string()),
+                        ..run
+                    },
+                );
                 return Ok(());
             }
         };
@@ -221,10 +360,20 @@ impl BenchRunner<'_> {
     }
 
     fn add(&self, bench: &mut Bench, run: BenchRun) {
-        let shortfall = run.problem.as_ref().or(run.load_test.as_ref().and_then(|test| test.shortfall.as_ref()));
-        let rate = run.records_per_second().map_or_else(|| "unknown".to_owned(), |rate| grouped(rate.round() as u64));
-        let (tone, why) = shortfall.map_or((Tone::Good, String::new()), |why| (Tone::Warning, format!("; {why}")));
-        self.series.screen.note(tone, &format!("run {}: {rate} records/s{why}", bench.runs.len() + 1));
+        let shortfall = run.problem.as_ref().or(run
+            .load_test
+            .as_ref()
+            .and_then(|test| test.shortfall.as_ref()));
+        let rate = run
+            .records_per_second()
+            .map_or_else(|| "unknown".to_owned(), |rate| grouped(rate.round() as u64));
+        let (tone, why) = shortfall.map_or((Tone::Good, String::new()), |why| {
+            (Tone::Warning, format!("; {why}"))
+        });
+        self.series.screen.note(
+            tone,
+            &format!("run {}: {rate} records/s{why}", bench.runs.len() + 1),
+        );
         bench.runs.push(run);
     }
 }
@@ -242,7 +391,12 @@ mod tests {
     fn a_run_is_repeated_alone_only_if_the_overlap_can_explain_its_error() {
         let is_repeated = |is_beside_others, error: fn(String) -> ClusterError| {
             let run = BenchRun::new(directory(1), Variation::PLAN);
-            let current = Current { run, handover: Arc::default(), hands_over: true, is_beside_others };
+            let current = Current {
+                run,
+                handover: Arc::default(),
+                hands_over: true,
+                is_beside_others,
+            };
             current.may_start_alone(&RunError::Cluster(error(String::new())).into())
         };
         assert!(is_repeated(true, ClusterError::unusable));

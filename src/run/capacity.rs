@@ -10,7 +10,8 @@ use crate::report::capacity as report;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
-/// `prepare` gives the plan of a load. The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
+/// `prepare` gives the plan of a load. The files are rewritten after every run. A signal or an
+/// `[[abort-if]]` ends the search.
 pub(crate) async fn find_capacity(
     series: &Series<'_>,
     prepare: impl AsyncFn(u64) -> anyhow::Result<Prepared>,
@@ -26,7 +27,9 @@ pub(crate) async fn find_capacity(
             let number = search.runs.len() + 1;
             let head = format!("run {number} ({})", search.raised.describe(load));
             let name = format!("{RUNS}/{number:02}-{load}");
-            series.screen.note(Tone::Plain, &format!("{head}: starting"));
+            series
+                .screen
+                .note(Tone::Plain, &format!("{head}: starting"));
             let mut prepared = prepare(load).await?;
             if let Some(existing) = &mut prepared.existing {
                 existing.disk_budget = disk_budget.clone();
@@ -35,9 +38,16 @@ pub(crate) async fn find_capacity(
             let ended = series.run(&options, &series.screen.of_a_part()).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {
                 let point = SearchRun::of(name, load, &ended.taken.findings);
-                let (tone, reason) =
-                    point.reason.as_ref().map_or((Tone::Good, String::new()), |reason| (Tone::Warning, format!(": {reason}")));
-                series.screen.note(tone, &format!("{head}: {}{reason}", report::label(point.outcome)));
+                let (tone, reason) = point
+                    .reason
+                    .as_ref()
+                    .map_or((Tone::Good, String::new()), |reason| {
+                        (Tone::Warning, format!(": {reason}"))
+                    });
+                series.screen.note(
+                    tone,
+                    &format!("{head}: {}{reason}", report::label(point.outcome)),
+                );
                 search.runs.push(point);
                 report::write(search, folder)?;
             }

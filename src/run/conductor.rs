@@ -4,7 +4,8 @@
 //! folder -> cluster up -> topics -> load (groups, phases, steps) -> cluster down, beside the last analysis
 //! ```
 //!
-//! The cluster is always torn down: normally here, or by its own guard if this future is dropped or panics.
+//! The cluster is always torn down: normally here, or by its own guard if this future is dropped or
+//! panics.
 
 mod guarding;
 mod loading;
@@ -29,7 +30,10 @@ use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
 use super::stop::{self, Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started, stop_conditions, topics, workers};
+use super::{
+    RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started,
+    stop_conditions, topics, workers,
+};
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
@@ -63,7 +67,8 @@ pub struct Ended {
     pub(crate) interrupted: Option<&'static str>,
     /// The error, if the cluster could not be removed.
     pub(crate) left_behind: Option<ClusterError>,
-    /// Whether every fault still active at the end was undone. If not, a lent cluster is not in its original state.
+    /// Whether every fault still active at the end was undone. If not, a lent cluster is not in its
+    /// original state.
     pub(crate) is_healed: bool,
 }
 
@@ -75,7 +80,11 @@ pub(super) enum ClusterSource<'a> {
 }
 
 /// The directory of `--out`, which must be empty, or else a new one in `results`.
-pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
+pub(crate) fn results_folder(
+    out: Option<&std::path::Path>,
+    name: &str,
+    clock: &Clock,
+) -> Result<RunFolder, RunError> {
     Ok(match out {
         Some(path) => RunFolder::exactly(path)?,
         None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), name)?,
@@ -117,7 +126,9 @@ pub(super) async fn run_on(
     let mut disk = disk::DiskUse::default();
     if options.site.existing.is_some() {
         tokio::select! {
-            admitted = disk::admit(&options.plan, &contents, options.site, screen, clock) => disk = admitted?,
+            admitted = disk::admit(
+                &options.plan, &contents, options.site, screen, clock
+            ) => disk = admitted?,
             () = stop.requested() => {}
         }
     }
@@ -125,7 +136,11 @@ pub(super) async fn run_on(
     if !contents::awaits_services(&options.plan) {
         contents::resolve_schema_ids(&options.plan, &contents).await?;
     }
-    let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &contents, &id, clock)).transpose()?;
+    let fleet = options
+        .site
+        .workers
+        .map(|workers| Fleet::new(workers, &options.plan, &contents, &id, clock))
+        .transpose()?;
     warnings.extend(fleet.as_ref().and_then(Fleet::warning));
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
@@ -134,9 +149,18 @@ pub(super) async fn run_on(
     let metrics = options.metrics.map(MetricsEndpoint::start).transpose()?;
     if let Some(endpoint) = &metrics {
         let address = endpoint.address;
-        screen.note(Tone::Plain, &format!("metrics are at http://{address}/metrics"));
+        screen.note(
+            Tone::Plain,
+            &format!("metrics are at http://{address}/metrics"),
+        );
         if !address.ip().is_loopback() {
-            screen.note(Tone::Warning, &format!("the metrics endpoint has no authentication; anyone who can reach {address} can read it"));
+            screen.note(
+                Tone::Warning,
+                &format!(
+                    "the metrics endpoint has no authentication; anyone who can reach {address} \
+                     can read it"
+                ),
+            );
         }
     }
     let folder = results_folder(options.out.as_deref(), &options.plan.name, clock)?;
@@ -170,9 +194,19 @@ pub(super) async fn run_on(
         // `remove_dir` removes only an empty directory, so results are never lost.
         let _ = std::fs::remove_dir(run.folder.path());
     }
-    if let Some(rejected) = run.metrics.as_ref().map(MetricsEndpoint::rejected).filter(|rejected| *rejected > 0) {
-        screen
-            .note(Tone::Warning, &format!("{rejected} metrics requests were rejected as malformed, too slow or over the connection limit"));
+    if let Some(rejected) = run
+        .metrics
+        .as_ref()
+        .map(MetricsEndpoint::rejected)
+        .filter(|rejected| *rejected > 0)
+    {
+        screen.note(
+            Tone::Warning,
+            &format!(
+                "{rejected} metrics requests were rejected as malformed, too slow or over the \
+                 connection limit"
+            ),
+        );
     }
     screen.clear();
     outcome
@@ -181,7 +215,10 @@ pub(super) async fn run_on(
 pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
     let screen = screen.clone();
     let progress = move |progress: Progress| match progress {
-        Progress::Swept { .. } | Progress::NotSwept { .. } | Progress::PortsTaken { .. } | Progress::EngineWarning { .. } => {
+        Progress::Swept { .. }
+        | Progress::NotSwept { .. }
+        | Progress::PortsTaken { .. }
+        | Progress::EngineWarning { .. } => {
             screen.note(Tone::Warning, &progress.to_string());
         }
         Progress::Ready { .. } => screen.note(Tone::Plain, &format!("cluster {progress}")),
@@ -217,13 +254,24 @@ struct Run<'a> {
 
 impl Run<'_> {
     async fn execute(&self) -> Result<Ended, RunError> {
-        let Some(cluster) = self.unless_stopped(self.cluster()).await else { return self.ended(self.empty_results(None)?.await, None) };
+        let Some(cluster) = self.unless_stopped(self.cluster()).await else {
+            return self.ended(self.empty_results(None)?.await, None);
+        };
         let cluster = cluster?;
-        let _notice = cluster.needs_lease().then(|| stop::ignore_ctrl_z(self.screen));
-        let pending = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
+        let _notice = cluster
+            .needs_lease()
+            .then(|| stop::ignore_ctrl_z(self.screen));
+        let pending = AssertUnwindSafe(self.measure_guarded(&cluster))
+            .catch_unwind()
+            .await;
         // The panic hook has recorded the panic message.
-        let pending = pending.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
-        let mut pending: PendingResults = pending.unwrap_or_else(|error| Box::pin(async { Err(error) }));
+        let pending = pending.unwrap_or_else(|_| {
+            Err(RunError::Panicked(
+                "the run's main task panicked".to_owned(),
+            ))
+        });
+        let mut pending: PendingResults =
+            pending.unwrap_or_else(|error| Box::pin(async { Err(error) }));
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         if !self.is_existing && !self.is_shared() {
             pending = self.save_logs_if_needed(&*cluster, pending).await;
@@ -232,14 +280,25 @@ impl Run<'_> {
             return self.ended(pending.await, left_workers);
         }
         if let Some(id) = cluster.kept_as() {
-            self.screen.note(Tone::Plain, &format!("the cluster stays up; remove it with: chaos cluster down {id}"));
+            self.screen.note(
+                Tone::Plain,
+                &format!("the cluster stays up; remove it with: chaos cluster down {id}"),
+            );
         } else {
-            self.screen.stage(if self.is_existing { "restoring the cluster" } else { "removing the cluster" });
+            self.screen.stage(if self.is_existing {
+                "restoring the cluster"
+            } else {
+                "removing the cluster"
+            });
         }
         let down = cluster.teardown().await.err();
-        // The teardown repeats every repair that is still in the journal, so an earlier warning is no longer true.
+        // The teardown repeats every repair that is still in the journal, so an earlier warning is
+        // no longer true.
         if self.is_existing && down.is_none() && !self.is_healed.load(Ordering::Relaxed) {
-            self.screen.note(Tone::Warning, "the second attempt has succeeded: all nodes and broker properties are restored");
+            self.screen.note(
+                Tone::Warning,
+                "the second attempt has succeeded: all nodes and broker properties are restored",
+            );
         }
         // Only one error can be returned.
         if let (Some(error), Some(_)) = (&left_workers, &down) {
@@ -253,8 +312,13 @@ impl Run<'_> {
         matches!(self.source, ClusterSource::Lent(_)) && self.options.plan.namespace.is_some()
     }
 
-    /// The run's final result. Signals are checked only now, so that one received during teardown also counts.
-    fn ended(&self, measured: Result<RunResults, RunError>, left_behind: Option<ClusterError>) -> Result<Ended, RunError> {
+    /// The run's final result. Signals are checked only now, so that one received during teardown
+    /// also counts.
+    fn ended(
+        &self,
+        measured: Result<RunResults, RunError>,
+        left_behind: Option<ClusterError>,
+    ) -> Result<Ended, RunError> {
         let measured = match self.stop.cause() {
             Some(StopCause::Panic(text)) => Err(RunError::Panicked(text.clone())),
             _ => measured,
@@ -264,7 +328,12 @@ impl Run<'_> {
             self.screen.error(&left_behind.to_string());
         }
         let interrupted = self.stop.cause().and_then(StopCause::signal);
-        Ok(Ended { taken: measured?, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
+        Ok(Ended {
+            taken: measured?,
+            interrupted,
+            left_behind,
+            is_healed: self.is_healed.load(Ordering::Relaxed),
+        })
     }
 
     /// A ready cluster: the lent one, a matching kept one, or a new one.
@@ -287,14 +356,28 @@ impl Run<'_> {
         if self.options.reuse {
             if let Some(cluster) = runtime.attach(spec, &up).await? {
                 if self.options.request_log {
-                    self.screen.note(Tone::Warning, &format!("{REQUESTS} will not be written: {REUSED_CLUSTER_NOTE}"));
+                    self.screen.note(
+                        Tone::Warning,
+                        &format!("{REQUESTS} will not be written: {REUSED_CLUSTER_NOTE}"),
+                    );
                 }
                 return Ok(cluster);
             }
-            self.screen.note(Tone::Warning, "no kept cluster matches this plan; starting a new one");
+            self.screen.note(
+                Tone::Warning,
+                "no kept cluster matches this plan; starting a new one",
+            );
         }
-        let starting = format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka);
-        self.screen.stage(if self.is_existing { "checking the cluster" } else { &starting });
+        let starting = format!(
+            "starting {} nodes of Kafka {}",
+            spec.layout.nodes().len(),
+            spec.kafka
+        );
+        self.screen.stage(if self.is_existing {
+            "checking the cluster"
+        } else {
+            &starting
+        });
         Ok(runtime.start(spec, &self.id, &up).await?)
     }
 
@@ -309,23 +392,51 @@ impl Run<'_> {
                 return self.empty_results(Some(&**cluster));
             }
         };
-        let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
+        let load_start = self.clock.now()
+            + if self.fleet.is_some() {
+                Fleet::LEAD
+            } else {
+                LOAD_LEAD
+            };
         let plan = &self.options.plan;
-        let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
-        let (events, intake, checking) = self.open(phases.steady_at, Some(&**cluster), &warnings)?;
+        let phases = PhaseMachine::start(
+            plan.phases,
+            !plan.steps.is_empty() || plan.watch.is_some(),
+            load_start,
+        );
+        let (events, intake, checking) =
+            self.open(phases.steady_at, Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
-        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake).await;
+        let loaded = self
+            .load(
+                cluster,
+                load_start,
+                phases,
+                &ledger,
+                events.clone(),
+                &intake,
+            )
+            .await;
         drop(checking);
         if loaded.is_ok() {
             // The logs of a shared cluster also have the warnings of other runs.
             if !self.is_shared() {
-                self.unless_stopped(super::broker_warnings::record(&**cluster, load_start, self.clock, &events)).await;
+                self.unless_stopped(super::broker_warnings::record(
+                    &**cluster, load_start, self.clock, &events,
+                ))
+                .await;
             }
             self.audit(&**cluster, &ledger, &events).await;
             self.unless_stopped(self.verify(&**cluster, &events)).await;
         }
         for text in self.tear_down(&**cluster).await {
-            events.emit(self.clock.now(), RunEvent::ProgramWarning { text: Masked::new(&text) }.into_event());
+            events.emit(
+                self.clock.now(),
+                RunEvent::ProgramWarning {
+                    text: Masked::new(&text),
+                }
+                .into_event(),
+            );
         }
         self.close(&events, loaded.as_ref().err());
         drop(events);
@@ -337,7 +448,8 @@ impl Run<'_> {
         }))
     }
 
-    /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
+    /// Creates the topics and prepares the workloads, before the start time of the load is fixed.
+    /// Returns all warnings so far.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
         let plan = &self.options.plan;
         for line in &cluster.topology() {
@@ -349,7 +461,11 @@ impl Run<'_> {
             self.launch_workers(cluster).await?;
         }
         self.screen.stage("creating topics");
-        let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
+        let admin = Admin::new(
+            cluster::bootstrap(cluster.nodes()),
+            cluster.access().clients.named("chaos-admin"),
+            self.clock.clone(),
+        );
         if matches!(self.source, ClusterSource::Lent(_)) {
             topics::delete_all(&admin, cluster.nodes(), &plan.prefix()).await?;
         } else if self.options.reuse {
@@ -358,19 +474,37 @@ impl Run<'_> {
         topics::require_existing(&admin, plan).await?;
         let show_wait = |wait| self.screen.note(Tone::Warning, &format!("waiting {wait}"));
         let survey = self.options.site.existing.map(|existing| &existing.survey);
-        let created = admin.reporting_throttling(topics::create(&admin, cluster.nodes(), plan, survey), show_wait).await?;
+        let created = admin
+            .reporting_throttling(
+                topics::create(&admin, cluster.nodes(), plan, survey),
+                show_wait,
+            )
+            .await?;
         if let Some(handover) = &self.options.handover {
             handover.controller_wait.get_or_init(|| admin.throttled());
         }
-        let first_topic = plan.topics.first().map(|topic| &topic.name).or(plan.existing_topics.first());
+        let first_topic = plan
+            .topics
+            .first()
+            .map(|topic| &topic.name)
+            .or(plan.existing_topics.first());
         if let Some(existing) = self.options.site.existing {
-            existing.endpoint.check_lists(&existing.survey, first_topic).await?;
+            existing
+                .endpoint
+                .check_lists(&existing.survey, first_topic)
+                .await?;
         }
         let mut found = [cluster.warnings(), created.warnings].concat();
         if self.is_existing {
-            self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", plan.prefix()));
+            self.screen.note(
+                Tone::Plain,
+                &format!("the run's topics and groups begin with {}", plan.prefix()),
+            );
         } else {
-            found.extend(broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await);
+            found.extend(
+                broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings)
+                    .await,
+            );
         }
         for warning in &found {
             self.screen.note(Tone::Warning, warning);
@@ -383,7 +517,10 @@ impl Run<'_> {
             proxy.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let members = self.fleet.as_ref().map(Fleet::members);
-        let setting = SetupContext { workers: members.as_ref(), ..self.setting(cluster) };
+        let setting = SetupContext {
+            workers: members.as_ref(),
+            ..self.setting(cluster)
+        };
         for workload in &self.workloads {
             workload.set_up(setting).await?;
         }
@@ -391,13 +528,21 @@ impl Run<'_> {
             contents::resolve_schema_ids(plan, &self.contents).await?;
             self.launch_workers(cluster).await?;
         }
-        try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
+        try_join_all(
+            self.workloads
+                .iter()
+                .map(|workload| workload.prepare(setting)),
+        )
+        .await?;
         Ok([&self.warnings[..], &found].concat())
     }
 
     async fn launch_workers(&self, cluster: &dyn Deployment) -> Result<(), ClusterError> {
-        let Some(fleet) = &self.fleet else { return Ok(()) };
-        self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
+        let Some(fleet) = &self.fleet else {
+            return Ok(());
+        };
+        self.screen
+            .stage(&format!("starting {}", counted(fleet.len(), "worker")));
         fleet.launch(&self.options.plan, cluster).await
     }
 
@@ -416,7 +561,11 @@ impl Run<'_> {
 
     async fn verify(&self, cluster: &dyn Deployment, events: &EventSink) {
         for workload in &self.workloads {
-            workload.verify(self.setting(cluster), events, &|text| self.screen.stage(text)).await;
+            workload
+                .verify(self.setting(cluster), events, &|text| {
+                    self.screen.stage(text)
+                })
+                .await;
         }
     }
 
@@ -437,10 +586,16 @@ impl Run<'_> {
         } else {
             "the plan sets `read = \"none\"`"
         };
-        events.emit(self.clock.now(), Event::AuditSkipped { why: why.to_owned() });
+        events.emit(
+            self.clock.now(),
+            Event::AuditSkipped {
+                why: why.to_owned(),
+            },
+        );
     }
 
-    /// Opens the event channel, starts its readers and emits the first events. The stop conditions are checked until the guard is dropped.
+    /// Opens the event channel, starts its readers and emits the first events. The stop conditions
+    /// are checked until the guard is dropped.
     fn open(
         &self,
         steady: Moment,
@@ -452,16 +607,39 @@ impl Run<'_> {
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
         let supervisor = Supervisor::new(scenario, self.options.handover.clone());
-        let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
-        let checking = stop_conditions::start(scenario, &mut events, intake.completed.clone(), self.stop.clone(), self.screen.clone())?;
+        let intake = Intake::start(
+            results,
+            source,
+            self.screen.clone(),
+            self.stop.clone(),
+            page,
+            supervisor,
+        )?;
+        let checking = stop_conditions::start(
+            scenario,
+            &mut events,
+            intake.completed.clone(),
+            self.stop.clone(),
+            self.screen.clone(),
+        )?;
         let now = self.clock.now();
-        let mut run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
+        let mut run = started::event(
+            &self.options.plan,
+            &self.workloads,
+            &self.id,
+            cluster,
+            warnings,
+            self.clock.wall_time_of(steady),
+        );
         run.unapplied = self.unapplied.get().cloned().unwrap_or_default();
         events.emit(now, Event::RunStarted(Box::new(run)));
         for event in started::criteria(scenario) {
             events.emit(now, event);
         }
-        if let Some(nodes) = cluster.map(Deployment::unkillable_nodes).filter(|nodes| !nodes.is_empty()) {
+        if let Some(nodes) = cluster
+            .map(Deployment::unkillable_nodes)
+            .filter(|nodes| !nodes.is_empty())
+        {
             events.emit(now, RunEvent::Unkillable { nodes }.into_event());
         }
         Ok((events, intake, checking))
@@ -470,11 +648,21 @@ impl Run<'_> {
     /// Emits the last events.
     fn close(&self, events: &EventSink, error: Option<&RunError>) {
         let now = self.clock.now();
-        let (cause, interrupted) = self.stop.end_cause().or_else(|| error.map(|error| (EndCause::Error, error.to_string()))).unzip();
+        let (cause, interrupted) = self
+            .stop
+            .end_cause()
+            .or_else(|| error.map(|error| (EndCause::Error, error.to_string())))
+            .unzip();
         if let Some(cause) = cause {
             events.emit(now, RunEvent::Stopped { cause }.into_event());
         }
-        events.emit(now, Event::RunEnded { interrupted, cause: cause.unwrap_or_default() });
+        events.emit(
+            now,
+            Event::RunEnded {
+                interrupted,
+                cause: cause.unwrap_or_default(),
+            },
+        );
     }
 
     /// The end of a run that was stopped before its load began.

@@ -19,38 +19,75 @@ const SAMPLE_CHARS_MAX: usize = 300;
 
 /// Loads the record contents, and checks that the flows can find their IDs in them.
 pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
-    let loaded = contents::load(plan, &PlanFiles { are_records_valid: try_schemas(plan)?, ..contents::files(plan) })?;
-    for (flow, group) in plan.effects.flows.iter().flat_map(|flow| plan.producers.iter().map(move |group| (flow, group))) {
-        if flow.from.topic().is_none_or(|from| !group.topics.contains(from)) {
+    let loaded = contents::load(
+        plan,
+        &PlanFiles {
+            are_records_valid: try_schemas(plan)?,
+            ..contents::files(plan)
+        },
+    )?;
+    for (flow, group) in plan
+        .effects
+        .flows
+        .iter()
+        .flat_map(|flow| plan.producers.iter().map(move |group| (flow, group)))
+    {
+        if flow
+            .from
+            .topic()
+            .is_none_or(|from| !group.topics.contains(from))
+        {
             continue;
         }
         let content = loaded.get(&group.name);
-        let has_pointer = flow.condition.as_ref().is_some_and(|condition| matches!(condition.place, IdSource::Pointer(_)));
+        let has_pointer = flow
+            .condition
+            .as_ref()
+            .is_some_and(|condition| matches!(condition.place, IdSource::Pointer(_)));
         let problem = match missing_id(&flow.input_id, group, content, plan.seed) {
             Some(hint) => format!("cannot find an ID in these records\n  {hint}"),
             None if has_pointer && content.is_none_or(Content::is_binary) => {
-                "cannot apply `when` to these records\n  a JSON pointer needs JSON values; name the key or a header".to_owned()
+                "cannot apply `when` to these records\n  a JSON pointer needs JSON values; name \
+                 the key or a header"
+                    .to_owned()
             }
             None => continue,
         };
-        return Err(EngineError::Config { group: group.name.clone(), source: format!("the flow `{}` {problem}", flow.name).into() }.into());
+        return Err(EngineError::Config {
+            group: group.name.clone(),
+            source: format!("the flow `{}` {problem}", flow.name).into(),
+        }
+        .into());
     }
-    Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect_tree())
+    Ok(loaded
+        .into_iter()
+        .map(|(group, content)| (group, Arc::new(content)))
+        .collect_tree())
 }
 
 /// Returns whether a child process has validated the records of every group with a schema.
 fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
     let mut are_valid = true;
-    for (group, schema) in plan.contents().filter_map(|(group, content)| Some((&group.name, content.schema.as_ref()?))) {
+    for (group, schema) in plan
+        .contents()
+        .filter_map(|(group, content)| Some((&group.name, content.schema.as_ref()?)))
+    {
         let directory = plan.directory().into_os_string().into_encoded_bytes();
-        are_valid &=
-            bounded::try_first(&Task::Records { plan: plan.source.text.clone(), directory, group: group.clone() }).map_err(|failure| {
-                let reason = match failure {
-                    Failure::Invalid(reason) => reason,
-                    Failure::Exceeded(why) => format!("{}: {why}", schema.schema_file),
-                };
-                EngineError::Config { group: group.clone(), source: reason.into() }
-            })?;
+        are_valid &= bounded::try_first(&Task::Records {
+            plan: plan.source.text.clone(),
+            directory,
+            group: group.clone(),
+        })
+        .map_err(|failure| {
+            let reason = match failure {
+                Failure::Invalid(reason) => reason,
+                Failure::Exceeded(why) => format!("{}: {why}", schema.schema_file),
+            };
+            EngineError::Config {
+                group: group.clone(),
+                source: reason.into(),
+            }
+        })?;
     }
     Ok(are_valid)
 }
@@ -59,15 +96,25 @@ fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
 pub(crate) fn validate_records(plan: &Scenario, group: &str) -> Result<(), String> {
     let found = plan.contents().find(|(spec, _)| spec.name == group);
     let (producers, content) = found.ok_or("the plan's text has no such group")?;
-    Content::load(producers, content, &contents::files(plan)).map(drop).map_err(|error| error.to_string())
+    Content::load(producers, content, &contents::files(plan))
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 /// What to do, if none of the group's first records has an ID at this place.
-fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>, seed: u64) -> Option<&'static str> {
+fn missing_id(
+    source: &IdSource,
+    group: &ProducerSpec,
+    content: Option<&Content>,
+    seed: u64,
+) -> Option<&'static str> {
     let is_found = match content {
         Some(content) => {
             let mut writer = Writer::new(content, seed, ProducerIndex(0));
-            (0..ID_SAMPLES).any(|sequence| writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).is_ok() && has_id(source, &writer.written()))
+            (0..ID_SAMPLES).any(|sequence| {
+                writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).is_ok()
+                    && has_id(source, &writer.written())
+            })
         }
         None => match source {
             IdSource::Generated => group.record.size_bytes >= payload::IDENTITY,
@@ -78,26 +125,48 @@ fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>
     };
     let hint = match source {
         IdSource::Pointer(_) if content.is_none_or(Content::is_binary) => {
-            "a JSON pointer needs JSON values, and these are binary; remove `id`, or name the key or a header"
+            "a JSON pointer needs JSON values, and these are binary; remove `id`, or name the key \
+             or a header"
         }
-        IdSource::Generated => "give them `{id}`, the header `chaos-id` or a `size` of at least 20 B, or set the flow's `id`",
+        IdSource::Generated => {
+            "give them `{id}`, the header `chaos-id` or a `size` of at least 20 B, or set the \
+             flow's `id`"
+        }
         _ => "compare the flow's `id` with the keys, headers and values of the records",
     };
     (!is_found).then_some(hint)
 }
 
-/// Whether a registry may be among the helpers or the Compose services, which start after the cluster.
+/// Whether a registry may be among the helpers or the Compose services, which start after the
+/// cluster.
 pub(super) fn awaits_services(plan: &Scenario) -> bool {
-    let has_helper = plan.effects.helpers.iter().any(|helper| matches!(helper.role, HelperRole::Service(_)));
-    let has_service = plan.apps.iter().filter_map(|app| app.compose.as_ref()).any(|compose| !compose.with.is_empty());
-    (has_helper || has_service) && plan.contents().any(|(_, content)| content.registry().is_some())
+    let has_helper = plan
+        .effects
+        .helpers
+        .iter()
+        .any(|helper| matches!(helper.role, HelperRole::Service(_)));
+    let has_service = plan
+        .apps
+        .iter()
+        .filter_map(|app| app.compose.as_ref())
+        .any(|compose| !compose.with.is_empty());
+    (has_helper || has_service)
+        && plan
+            .contents()
+            .any(|(_, content)| content.registry().is_some())
 }
 
 pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Result<(), RunError> {
     for (group, content) in loaded {
-        if let Some((spec, schema)) = plan.content_of(group).and_then(|planned| planned.registry().zip(planned.schema.as_ref())) {
+        if let Some((spec, schema)) = plan
+            .content_of(group)
+            .and_then(|planned| planned.registry().zip(planned.schema.as_ref()))
+        {
             let id = registry::schema_id(spec, &schema.format, content.schema_files()).await;
-            content.set_schema_id(id.map_err(|reason| EngineError::Process { group: group.clone(), source: reason.into() })?);
+            content.set_schema_id(id.map_err(|reason| EngineError::Process {
+                group: group.clone(),
+                source: reason.into(),
+            })?);
         }
     }
     Ok(())
@@ -106,9 +175,17 @@ pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Re
 /// A line for each file whose format the plan does not state.
 pub(super) fn detected_formats(plan: &Scenario, loaded: &Contents) -> Vec<String> {
     let line = |(group, content): (&String, &Arc<Content>)| {
-        let ValueSpec::File(path, None) = &plan.content_of(group)?.value else { return None };
-        let remark = content.remark().map(|remark| format!(": {remark}")).unwrap_or_default();
-        Some(format!("`{group}` reads {path:?} with format = {:?}{remark}", content.format()?.name()))
+        let ValueSpec::File(path, None) = &plan.content_of(group)?.value else {
+            return None;
+        };
+        let remark = content
+            .remark()
+            .map(|remark| format!(": {remark}"))
+            .unwrap_or_default();
+        Some(format!(
+            "`{group}` reads {path:?} with format = {:?}{remark}",
+            content.format()?.name()
+        ))
     };
     loaded.iter().filter_map(line).collect()
 }
@@ -159,8 +236,16 @@ fn first(content: &Content, seed: u64) -> Vec<Sample> {
         let value = printable(plain.text(sequence, SAMPLE_UNIX_MS).ok()?);
         encoded.write(sequence, SAMPLE_UNIX_MS, None).ok()?;
         let written = encoded.written();
-        let headers = written.headers.iter().map(|(name, value)| (printable(name), value.map(printable))).collect();
-        Some(Sample { key: written.key.map(printable), headers, value: written.value.map(|_| value) })
+        let headers = written
+            .headers
+            .iter()
+            .map(|(name, value)| (printable(name), value.map(printable)))
+            .collect();
+        Some(Sample {
+            key: written.key.map(printable),
+            headers,
+            value: written.value.map(|_| value),
+        })
     };
     (0..SAMPLES).filter_map(sample).collect()
 }
@@ -169,12 +254,18 @@ fn printable(bytes: &[u8]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
+            if character.is_control() {
+                text.extend(character.escape_default())
+            } else {
+                text.push(character)
+            }
         }
         text += &chunk.invalid().escape_ascii().to_string();
     }
     let text = crate::model::secret::mask_text(&crate::masking::Masked::new(&text));
-    text.char_indices().nth(SAMPLE_CHARS_MAX).map_or_else(|| text.clone(), |(end, _)| format!("{}...", &text[..end]))
+    text.char_indices()
+        .nth(SAMPLE_CHARS_MAX)
+        .map_or_else(|| text.clone(), |(end, _)| format!("{}...", &text[..end]))
 }
 
 #[cfg(test)]
@@ -184,15 +275,18 @@ mod tests {
     #[test]
     fn a_flow_whose_id_is_in_no_record_is_rejected() {
         const JSON: &str = r#"template = '{"order":{counter}}'"#;
-        const AVRO: &str =
-            r#"template = '{"id":"{id}","price":1,"at":1,"tier":"GOLD","items":[]}', avro = { schema = 'order.avsc', id = 1 }"#;
+        const AVRO: &str = r#"template = '{"id":"{id}","price":1,"at":1,"tier":"GOLD","items":[]}', avro = { schema = 'order.avsc', id = 1 }"#;
         for (record, id, expected) in [
             (JSON, "/order", ""),
             (JSON, "/id", "compare the flow's `id`"),
             (JSON, "key", "compare the flow's `id`"),
             (&format!("{JSON}, headers.h = 'x'"), "header:h", ""),
             (JSON, "generated", ""),
-            (&format!("{JSON}, id-header = 'off'"), "generated", "give them `{id}`"),
+            (
+                &format!("{JSON}, id-header = 'off'"),
+                "generated",
+                "give them `{id}`",
+            ),
             (&format!("{AVRO}, id-header = 'off'"), "generated", ""),
             (AVRO, "/id", "a JSON pointer needs JSON values"),
             ("size = '20 B'", "/id", "a JSON pointer needs JSON values"),
@@ -200,12 +294,22 @@ mod tests {
             ("keys = 9", "key", ""),
         ] {
             let text = format!(
-                "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\nflow = [{{ from = 't', to = 'u', id = '{id}' }}]\n\
-                 [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\nrecord = {{ {record} }}"
+                "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\nflow = \
+                 [{{ from = 't', to = 'u', id = '{id}' }}]\n[[producers]]\nname = 'g'\ntopics = \
+                 ['t']\nrate = '1/s'\nrecord = {{ {record} }}"
             );
-            let error = load(&crate::plan::read("tests/data/flows/p.toml", &text).unwrap().plan).err().map(|error| error.to_string());
+            let error = load(
+                &crate::plan::read("tests/data/flows/p.toml", &text)
+                    .unwrap()
+                    .plan,
+            )
+            .err()
+            .map(|error| error.to_string());
             assert!(
-                error.as_ref().map_or(expected.is_empty(), |error| !expected.is_empty() && error.contains(expected)),
+                error
+                    .as_ref()
+                    .map_or(expected.is_empty(), |error| !expected.is_empty()
+                        && error.contains(expected)),
                 "{record}: {error:?}"
             );
         }

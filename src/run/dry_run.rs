@@ -1,5 +1,6 @@
-//! Makes the checks of a run's start without starting or changing anything, for every command with `--dry-run`, and for a command that would
-//! otherwise put load on the cluster before it comes to that run.
+//! Makes the checks of a run's start without starting or changing anything, for every command with
+//! `--dry-run`, and for a command that would otherwise put load on the cluster before it comes to
+//! that run.
 
 use super::contents::{self, Samples};
 use super::disk::DiskUse;
@@ -25,18 +26,39 @@ impl DryRun {
     ///
     /// # Errors
     /// The plan is invalid, wherever it runs.
-    pub(crate) async fn of(plan: &Scenario, site: Site<'_>, permissions: Permissions) -> Result<Self, RunError> {
+    pub(crate) async fn of(
+        plan: &Scenario,
+        site: Site<'_>,
+        permissions: Permissions,
+    ) -> Result<Self, RunError> {
         Self::check(plan, site, permissions, None).await
     }
 
-    /// Fails if a run of this plan would not start. Like that run, it waits for replicas to catch up.
-    pub(crate) async fn require(plan: &Scenario, site: Site<'_>, permissions: Permissions, screen: &Screen) -> Result<(), RunError> {
-        let found = Self::check(plan, site, permissions, Some(&|why| screen.stage(&format!("waiting: {why}")))).await;
+    /// Fails if a run of this plan would not start. Like that run, it waits for replicas to catch
+    /// up.
+    pub(crate) async fn require(
+        plan: &Scenario,
+        site: Site<'_>,
+        permissions: Permissions,
+        screen: &Screen,
+    ) -> Result<(), RunError> {
+        let found = Self::check(
+            plan,
+            site,
+            permissions,
+            Some(&|why| screen.stage(&format!("waiting: {why}"))),
+        )
+        .await;
         screen.clear();
         found?.rejection.map_or(Ok(()), Err)
     }
 
-    async fn check(plan: &Scenario, site: Site<'_>, permissions: Permissions, waiting: Option<Waiting<'_>>) -> Result<Self, RunError> {
+    async fn check(
+        plan: &Scenario,
+        site: Site<'_>,
+        permissions: Permissions,
+        waiting: Option<Waiting<'_>>,
+    ) -> Result<Self, RunError> {
         let mut found = Self::default();
         let workloads = started::workloads(plan, &mut found.warnings)?;
         let contents = contents::load(plan)?;
@@ -47,7 +69,15 @@ impl DryRun {
             let preflight = existing.preflight(plan, waiting).await?;
             found.warnings.extend(preflight.warnings);
             found.topology = Some(preflight.topology);
-            let forbidden = check_cluster(Some(existing), Permissions { node_commands: true, ..permissions }, plan).err();
+            let forbidden = check_cluster(
+                Some(existing),
+                Permissions {
+                    node_commands: true,
+                    ..permissions
+                },
+                plan,
+            )
+            .err();
             // In the order of a run.
             match forbidden.or(found.disk.rejection()).or(preflight.rejection) {
                 Some(error) => found.rejection = Some(error.into()),

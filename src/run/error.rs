@@ -10,7 +10,8 @@ use crate::kafka::admin::AdminError;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::error::RecordError;
 
-/// Why a run could not be completed. Failed records, steps and expectations are results, not errors.
+/// Why a run could not be completed. Failed records, steps and expectations are results, not
+/// errors.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The cluster could not be started, used or removed.
@@ -23,7 +24,9 @@ pub enum RunError {
     #[error(transparent)]
     Topics(#[from] TopicsError),
     /// Not every broker served the new topics, or dropped the deleted ones, in time.
-    #[error("the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs())]
+    #[error(
+        "the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs()
+    )]
     TopicsNotAgreed {
         /// The timeout.
         within: Duration,
@@ -35,7 +38,8 @@ pub enum RunError {
     Record(#[from] RecordError),
     /// The metrics address could not be bound.
     #[error(
-        "cannot serve metrics at {address}: {source}\n  choose another port, such as --metrics=127.0.0.1:9465; port 0 selects a free port"
+        "cannot serve metrics at {address}: {source}\n  choose another port, such as \
+         --metrics=127.0.0.1:9465; port 0 selects a free port"
     )]
     Metrics {
         /// The requested address.
@@ -56,7 +60,8 @@ pub enum RunError {
 #[error("cannot create the plan's topics: {source}{}", self.hint())]
 pub struct TopicsError {
     pub(super) source: AdminError,
-    /// The controller has said that it would create the rejected topic with this replication factor.
+    /// The controller has said that it would create the rejected topic with this replication
+    /// factor.
     pub(super) accepted_factor: Option<u16>,
     /// Whether that topic has an `assignment`.
     pub(super) is_assigned: bool,
@@ -64,7 +69,11 @@ pub struct TopicsError {
 
 impl From<AdminError> for TopicsError {
     fn from(source: AdminError) -> Self {
-        Self { source, accepted_factor: None, is_assigned: false }
+        Self {
+            source,
+            accepted_factor: None,
+            is_assigned: false,
+        }
     }
 }
 
@@ -76,16 +85,22 @@ impl TopicsError {
     fn hint(&self) -> String {
         let hint = match (self.accepted_factor, self.code()) {
             (Some(factor), _) if self.is_assigned => {
-                format!("the cluster accepts this topic with `replication = {factor}` in place of its `assignment`")
+                format!(
+                    "the cluster accepts this topic with `replication = {factor}` in place of its \
+                     `assignment`"
+                )
             }
             (Some(factor), _) => format!(
-                "the cluster accepts this topic with `replication = {factor}`; `run`, `bench`, `compare` and `capacity` take \
-                 --set 'topic.*.replication={factor}'"
+                "the cluster accepts this topic with `replication = {factor}`; `run`, `bench`, \
+                 `compare` and `capacity` take --set 'topic.*.replication={factor}'"
             ),
-            (_, Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED)) => {
-                "use fewer partitions or an existing topic, or raise the quota controller_mutation_rate".to_owned()
+            (_, Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED)) => "use fewer partitions or an \
+                                                                existing topic, or raise the \
+                                                                quota controller_mutation_rate"
+                .to_owned(),
+            (_, Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => {
+                "an ACL is missing: Create on topics with the prefix `chaos-`".to_owned()
             }
-            (_, Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => "an ACL is missing: Create on topics with the prefix `chaos-`".to_owned(),
             _ => return String::new(),
         };
         format!("\n  {hint}")
@@ -93,7 +108,8 @@ impl TopicsError {
 }
 
 impl RunError {
-    /// Whether the plan or an argument is at fault, as opposed to the environment (exit codes 2 and 3).
+    /// Whether the plan or an argument is at fault, as opposed to the environment (exit codes 2 and
+    /// 3).
     pub(crate) fn is_request_fault(&self) -> bool {
         match self {
             Self::Cluster(error) => error.is_request_fault(),

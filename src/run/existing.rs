@@ -1,18 +1,26 @@
-//! Runs on a cluster that chaos did not start: what the user has allowed there, what a plan needs, and each run's prefix.
+//! Runs on a cluster that chaos did not start: what the user has allowed there, what a plan needs,
+//! and each run's prefix.
 
 use std::collections::BTreeSet;
 
 use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
-use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics};
+use super::{
+    Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics,
+};
 use crate::clock::Clock;
-use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, StepAccess, Survey, Waiting};
+use crate::cluster::existing::{
+    self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, StepAccess, Survey,
+    Waiting,
+};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, Timed, Work, flatten};
 use crate::ids::{BrokerId, TopicName};
-use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
+use crate::model::{
+    EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target,
+};
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
@@ -33,12 +41,18 @@ pub(crate) struct Existing {
     pub(crate) disk_budget: DiskBudget,
     /// The user knows that the brokers do not keep the records on the disks that they report.
     pub(crate) skips_disk_estimate: bool,
-    /// Only a command that makes one run may leave its topics on a cluster that does not delete any.
+    /// Only a command that makes one run may leave its topics on a cluster that does not delete
+    /// any.
     pub(crate) has_one_run: bool,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
-pub async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+pub async fn run_at(
+    options: &RunOptions<'_>,
+    screen: &Screen,
+    clock: &Clock,
+    stop: &Stop,
+) -> Result<Ended, RunError> {
     run_with(runtime::DEFAULT, options, screen, clock, stop).await
 }
 
@@ -52,7 +66,10 @@ pub(super) async fn run_with(
 ) -> Result<Ended, RunError> {
     check(options.site.existing, options.permissions, &options.plan)?;
     let Some(existing) = options.site.existing else {
-        let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime), ClusterSource::Lent);
+        let source = options
+            .lent
+            .clone()
+            .map_or(ClusterSource::Runtime(runtime), ClusterSource::Lent);
         return run_on(source, RunId::fresh(clock), options, screen, clock, stop).await;
     };
     run_on_existing(existing, existing.run_id()?, options, screen, clock, stop).await
@@ -69,51 +86,118 @@ pub(super) async fn run_on_existing(
 ) -> Result<Ended, RunError> {
     let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
-    let proxied = |(name, _)| format!("`{name}` connects through the proxy, which has the OAuth tokens, as with `observe = \"wire\"`");
-    warnings.extend(existing.needing_tokens(&options.plan).into_iter().map(proxied));
-    let addresses = [existing.endpoint.bootstrap.clone(), existing.survey.listeners()].concat();
-    warnings.extend(existing::unfinished(&runtime.journals, Some((&existing.survey.cluster_id, &addresses)))?);
-    run_on(ClusterSource::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
+    let proxied = |(name, _)| {
+        format!(
+            "`{name}` connects through the proxy, which has the OAuth tokens, as with `observe = \
+             \"wire\"`"
+        )
+    };
+    warnings.extend(
+        existing
+            .needing_tokens(&options.plan)
+            .into_iter()
+            .map(proxied),
+    );
+    let addresses = [
+        existing.endpoint.bootstrap.clone(),
+        existing.survey.listeners(),
+    ]
+    .concat();
+    warnings.extend(existing::unfinished(
+        &runtime.journals,
+        Some((&existing.survey.cluster_id, &addresses)),
+    )?);
+    run_on(
+        ClusterSource::Runtime(&runtime),
+        id,
+        &RunOptions {
+            plan,
+            warnings,
+            ..options.clone()
+        },
+        screen,
+        clock,
+        stop,
+    )
+    .await
 }
 
 fn uses(plan: &Scenario) -> Vec<ApiUse> {
     let steps = flatten(&plan.steps);
     let kinds = steps.iter().map(|step| step.operation.kind);
     let mut of_steps = Vec::new();
-    for api_use in kinds.map(|kind| ApiUse::Step { name: kind.name, apis: kind.footprint.apis }) {
+    for api_use in kinds.map(|kind| ApiUse::Step {
+        name: kind.name,
+        apis: kind.footprint.apis,
+    }) {
         if !of_steps.contains(&api_use) {
             of_steps.push(api_use);
         }
     }
     let of_clients = [
         (ApiUse::Topics, !scope::topics(plan).is_empty()),
-        (ApiUse::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
+        (
+            ApiUse::Idempotence,
+            plan.producers.iter().any(ProducerSpec::is_idempotent),
+        ),
         (ApiUse::Transactions, plan.has_transactional_producers()),
         (ApiUse::Groups, !plan.groups.is_empty()),
-        (ApiUse::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
+        (
+            ApiUse::ConsumerProtocol,
+            plan.groups.iter().any(GroupSpec::uses_consumer_protocol),
+        ),
         (ApiUse::Apps, !plan.apps.is_empty()),
     ];
-    of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose)).chain(of_steps).collect()
+    of_clients
+        .into_iter()
+        .filter_map(|(purpose, is_used)| is_used.then_some(purpose))
+        .chain(of_steps)
+        .collect()
 }
 
-fn step_access(Timed { line, operation, .. }: &Timed) -> StepAccess {
-    let topic = if let Subject::Topic { name, .. } = &operation.subject { Some(name.clone()) } else { None };
+fn step_access(
+    Timed {
+        line, operation, ..
+    }: &Timed,
+) -> StepAccess {
+    let topic = if let Subject::Topic { name, .. } = &operation.subject {
+        Some(name.clone())
+    } else {
+        None
+    };
     let deletes_topic = operation.subject.deleted_topic().is_some();
-    StepAccess { line: *line, name: operation.kind.name, apis: operation.kind.footprint.apis, topic, deletes_topic }
+    StepAccess {
+        line: *line,
+        name: operation.kind.name,
+        apis: operation.kind.footprint.apis,
+        topic,
+        deletes_topic,
+    }
 }
 
 /// Those of `topics` that the plan lists in `existing-topics`.
-fn existing_among<'a>(plan: &Scenario, topics: impl Iterator<Item = &'a TopicName>) -> BTreeSet<TopicName> {
-    topics.filter(|topic| plan.existing_topics.contains(*topic)).cloned().collect_tree()
+fn existing_among<'a>(
+    plan: &Scenario,
+    topics: impl Iterator<Item = &'a TopicName>,
+) -> BTreeSet<TopicName> {
+    topics
+        .filter(|topic| plan.existing_topics.contains(*topic))
+        .cloned()
+        .collect_tree()
 }
 
-/// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
-pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
+/// Rejects a plan that cannot run where it is meant to, or not with the permissions that were
+/// given.
+pub(crate) fn check(
+    existing: Option<&Existing>,
+    permissions: Permissions,
+    plan: &Scenario,
+) -> Result<(), ClusterError> {
     match existing {
         Some(existing) => existing.permit(permissions, plan),
-        None if plan.needs_existing_cluster() => {
-            Err(ClusterError::misuse("the plan is for an existing cluster; add --bootstrap HOST:PORT".to_owned()))
-        }
+        None if plan.needs_existing_cluster() => Err(ClusterError::misuse(
+            "the plan is for an existing cluster; add --bootstrap HOST:PORT".to_owned(),
+        )),
         None => Ok(()),
     }
 }
@@ -121,63 +205,117 @@ pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan:
 fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
     capabilities::check(plan, existing::supports)?;
     for step in flatten(&plan.steps) {
-        let mut names = step.operation.broker_properties.iter().flat_map(|change| change.set.keys().chain(&change.unset));
-        let Some((name, risk)) = names.find_map(|name| Some((name, risk_of(name)?))) else { continue };
+        let mut names = step
+            .operation
+            .broker_properties
+            .iter()
+            .flat_map(|change| change.set.keys().chain(&change.unset));
+        let Some((name, risk)) = names.find_map(|name| Some((name, risk_of(name)?))) else {
+            continue;
+        };
         let why = match risk {
             Risk::Irreversible => {
-                "can damage the records of every topic for good\n  change the property of one of the run's topics instead: config = { topic = ... }"
+                "can damage the records of every topic for good\n  change the property of one of \
+                 the run's topics instead: config = { topic = ... }"
             }
             Risk::BlocksRepair => {
-                "may keep chaos from restoring it\n  omit --bootstrap to try it on a cluster that chaos starts, or use a `link` step"
+                "may keep chaos from restoring it\n  omit --bootstrap to try it on a cluster that \
+                 chaos starts, or use a `link` step"
             }
         };
-        return Err(ClusterError::misuse(format!("the step on line {} changes `{name}` on a broker, which {why}", step.line)));
+        return Err(ClusterError::misuse(format!(
+            "the step on line {} changes `{name}` on a broker, which {why}",
+            step.line
+        )));
     }
     Ok(())
 }
 
 impl Existing {
     pub(crate) fn for_one_run(self) -> Self {
-        Self { has_one_run: true, ..self }
+        Self {
+            has_one_run: true,
+            ..self
+        }
     }
 
     pub(super) fn run_id(&self) -> Result<RunId, ClusterError> {
         existing::with_checksum(&RunId::fresh(&self.endpoint.clock), &self.survey.cluster_id)
     }
 
-    /// The groups of other clients than chaos's own, for which the proxy authenticates, and whether each has its own `bootstrap`.
+    /// The groups of other clients than chaos's own, for which the proxy authenticates, and whether
+    /// each has its own `bootstrap`.
     fn needing_tokens(&self, plan: &Scenario) -> Vec<(String, bool)> {
         if !self.endpoint.security.uses_oauth() {
             return Vec::new();
         }
-        let producers = plan.producers.iter().filter(|group| group.engine != EngineKind::Native);
+        let producers = plan
+            .producers
+            .iter()
+            .filter(|group| group.engine != EngineKind::Native);
         let producers = producers.map(|group| (group.name.clone(), group.bootstrap.is_some()));
-        let groups = plan.groups.iter().map(|group| (group.name.clone(), group.bootstrap.is_some()));
-        producers.chain(groups).filter(|(name, _)| !plan.observed.contains(name)).collect()
+        let groups = plan
+            .groups
+            .iter()
+            .map(|group| (group.name.clone(), group.bootstrap.is_some()));
+        producers
+            .chain(groups)
+            .filter(|(name, _)| !plan.observed.contains(name))
+            .collect()
     }
 
     /// The plan with the run's prefix, and the runtime for it.
-    fn runtime(&self, plan: &Scenario, id: &RunId) -> Result<(Scenario, ExistingRuntime<'_>), ClusterError> {
+    fn runtime(
+        &self,
+        plan: &Scenario,
+        id: &RunId,
+    ) -> Result<(Scenario, ExistingRuntime<'_>), ClusterError> {
         let prefix = existing::prefix_of(id.as_str());
-        let mut plan = with_prefix(plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+        let mut plan = with_prefix(plan, &prefix)
+            .map_err(|problems| ClusterError::misuse(problems.to_string()))?;
         let proxied = self.needing_tokens(&plan);
-        plan.observed.extend(proxied.into_iter().map(|(name, _)| name));
+        plan.observed
+            .extend(proxied.into_iter().map(|(name, _)| name));
         let topics = Vec::from_iter(scope::topics(&plan));
-        if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
-            return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
+        if plan.prefix() != prefix
+            || topics
+                .iter()
+                .any(|topic| !topic.as_str().starts_with(&prefix))
+        {
+            return Err(ClusterError::misuse(
+                "the plan's topics cannot be given the run's prefix; remove its [existing] table"
+                    .to_owned(),
+            ));
         }
-        let deletes_topic = flatten(&plan.steps).iter().any(|step| step.operation.subject.deleted_topic().is_some());
-        let transactional_groups = plan.groups.iter().filter(|group| group.transaction.is_some()).map(|group| &group.name);
-        let read = plan.consumers.iter().flat_map(|group| &group.topics).chain(plan.groups.iter().flat_map(|group| &group.topics));
+        let deletes_topic = flatten(&plan.steps)
+            .iter()
+            .any(|step| step.operation.subject.deleted_topic().is_some());
+        let transactional_groups = plan
+            .groups
+            .iter()
+            .filter(|group| group.transaction.is_some())
+            .map(|group| &group.name);
+        let read = plan
+            .consumers
+            .iter()
+            .flat_map(|group| &group.topics)
+            .chain(plan.groups.iter().flat_map(|group| &group.topics));
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
             overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
-            property_changes: flatten(&plan.steps).iter().filter_map(|step| self.property_change(&step.operation)).collect(),
+            property_changes: flatten(&plan.steps)
+                .iter()
+                .filter_map(|step| self.property_change(&step.operation))
+                .collect(),
             topics,
             first_topic: plan.topics.first().map(new_topic),
             is_watch: plan.watch.is_some(),
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
-            groups: plan.groups.iter().map(|group| format!("{prefix}{}", group.name)).collect(),
+            groups: plan
+                .groups
+                .iter()
+                .map(|group| format!("{prefix}{}", group.name))
+                .collect(),
             transactional_ids: plan
                 .transactions()
                 .map(|(group, _)| &group.name)
@@ -185,11 +323,17 @@ impl Existing {
                 .map(|name| format!("{prefix}{name}"))
                 .collect(),
             read_topics: existing_among(&plan, read),
-            written_topics: existing_among(&plan, plan.producers.iter().flat_map(|group| &group.topics)),
+            written_topics: existing_among(
+                &plan,
+                plan.producers.iter().flat_map(|group| &group.topics),
+            ),
             has_apps: !plan.apps.is_empty(),
             has_programs: !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
             is_only_run: self.has_one_run,
-            has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
+            has_client_containers: workload::of(&plan)
+                .iter()
+                .flatten()
+                .any(|one| one.needs().contains(&Capability::ClientContainers)),
             uses: uses(&plan),
             steps: flatten(&plan.steps).into_iter().map(step_access).collect(),
         };
@@ -197,49 +341,91 @@ impl Existing {
         let journals = existing::journal_directory()?;
         Ok((
             plan,
-            ExistingRuntime { endpoint: &self.endpoint, expected: &self.survey, node_map, kubernetes: &self.kubernetes, needs, journals },
+            ExistingRuntime {
+                endpoint: &self.endpoint,
+                expected: &self.survey,
+                node_map,
+                kubernetes: &self.kubernetes,
+                needs,
+                journals,
+            },
         ))
     }
 
     /// The checks at the start of a run. It changes nothing.
-    pub(super) async fn preflight(&self, plan: &Scenario, waiting: Option<Waiting<'_>>) -> Result<Preflight, ClusterError> {
+    pub(super) async fn preflight(
+        &self,
+        plan: &Scenario,
+        waiting: Option<Waiting<'_>>,
+    ) -> Result<Preflight, ClusterError> {
         self.check(plan)?;
         let id = self.run_id()?;
         Ok(self.runtime(plan, &id)?.1.preflight(&id, waiting).await)
     }
 
-    /// What a run finds out while it creates its topics, for a dry run. It changes nothing, and returns warnings.
+    /// What a run finds out while it creates its topics, for a dry run. It changes nothing, and
+    /// returns warnings.
     pub(super) async fn check_topics(&self, plan: &Scenario) -> Result<Vec<String>, RunError> {
         let id = self.run_id()?;
         let (plan, _) = self.runtime(plan, &id)?;
         let admin = self.endpoint.admin(self.survey.listeners());
         topics::require_existing(&admin, &plan).await?;
-        self.endpoint.check_lists(&self.survey, plan.existing_topics.first()).await?;
+        self.endpoint
+            .check_lists(&self.survey, plan.existing_topics.first())
+            .await?;
         topics::validate(&admin, &plan, &self.survey, &id).await
     }
 
     /// Rejects a plan that cannot run on this cluster, regardless of permissions.
     pub(crate) fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
-        let planned = plan.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
-        if planned != Some((&self.survey.cluster_id, &self.survey.broker_ids(), !self.endpoint.controllers.is_empty())) {
-            let reason = "the stored plan is not for this cluster; repeat the cluster options that it was started with, if any";
+        let planned = plan
+            .existing
+            .as_ref()
+            .map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
+        if planned
+            != Some((
+                &self.survey.cluster_id,
+                &self.survey.broker_ids(),
+                !self.endpoint.controllers.is_empty(),
+            ))
+        {
+            let reason = "the stored plan is not for this cluster; repeat the cluster options \
+                          that it was started with, if any";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         check_steps(plan)?;
-        super::broker_addresses::check(plan, &[self.endpoint.bootstrap.clone(), self.survey.listeners()].concat())?;
-        if let Some((name, _)) = self.needing_tokens(plan).into_iter().find(|(_, has_own_bootstrap)| *has_own_bootstrap) {
-            let reason = format!("with OAUTHBEARER, `{name}` connects through the proxy, which has the tokens; remove its `bootstrap`");
+        super::broker_addresses::check(
+            plan,
+            &[self.endpoint.bootstrap.clone(), self.survey.listeners()].concat(),
+        )?;
+        if let Some((name, _)) = self
+            .needing_tokens(plan)
+            .into_iter()
+            .find(|(_, has_own_bootstrap)| *has_own_bootstrap)
+        {
+            let reason = format!(
+                "with OAUTHBEARER, `{name}` connects through the proxy, which has the tokens; \
+                 remove its `bootstrap`"
+            );
             return Err(ClusterError::misuse(reason));
         }
-        existing::check_mapping(&self.faults(plan), &plan.node_map, &self.survey.broker_ids())
+        existing::check_mapping(
+            &self.faults(plan),
+            &plan.node_map,
+            &self.survey.broker_ids(),
+        )
     }
 
     fn permit(&self, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
         let faults = self.faults(plan);
         let steps = flatten(&plan.steps);
-        let changes_broker =
-            |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
-        let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
+        let changes_broker = |operation: &Operation| {
+            operation.effect() == Effect::AdminChange
+                && matches!(operation.work, Work::EachNode(..))
+        };
+        let disturbing = steps.iter().find(|step| {
+            changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty()
+        });
         // Unsupported steps are reported first, because no permission would help.
         check_steps(plan)?;
         if let Some(step) = disturbing
@@ -247,44 +433,71 @@ impl Existing {
         {
             let line = step.line;
             let summary = &step.operation.summary;
-            let reason =
-                format!("the step on line {line} ({summary}) affects every user of the cluster; to allow that, add --allow-faults");
+            let reason = format!(
+                "the step on line {line} ({summary}) affects every user of the cluster; to allow \
+                 that, add --allow-faults"
+            );
             return Err(ClusterError::misuse(reason));
         }
         if let Some(topic) = plan.written_existing_topic()
             && !permissions.writes
         {
-            let reason =
-                format!("the run would add records to `{topic}`, and its consumers would read them; to allow that, add --allow-writes");
+            let reason = format!(
+                "the run would add records to `{topic}`, and its consumers would read them; to \
+                 allow that, add --allow-writes"
+            );
             return Err(ClusterError::misuse(reason));
         }
         self.check(plan)?;
-        let has_commands = |(node, _): &(BrokerId, _)| matches!(plan.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
+        let has_commands = |(node, _): &(BrokerId, _)| {
+            matches!(
+                plan.node_map.nodes.get(node),
+                Some(NodeControl::Commands { .. })
+            )
+        };
         if faults.iter().any(has_commands) && !permissions.node_commands {
-            let reason = "[[node]] runs commands on this machine; review them in their file, then add --allow-exec";
+            let reason = "[[node]] runs commands on this machine; review them in their file, then \
+                          add --allow-exec";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         Ok(())
     }
 
     fn faults(&self, plan: &Scenario) -> BTreeSet<(BrokerId, NodeAction)> {
-        flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect_tree()
+        flatten(&plan.steps)
+            .into_iter()
+            .flat_map(|step| self.faults_of(&step.operation))
+            .collect_tree()
     }
 
     /// The node actions that an operation can perform.
     fn faults_of(&self, operation: &Operation) -> Vec<(BrokerId, NodeAction)> {
         let (kinds, targets) = match &operation.work {
-            Work::Parts(parts) => return parts(self.survey.broker_ids()).iter().flat_map(|part| self.faults_of(&part.operation)).collect(),
-            Work::EachNode(target, _) => (std::slice::from_ref(&operation.kind), std::slice::from_ref(target)),
+            Work::Parts(parts) => {
+                return parts(self.survey.broker_ids())
+                    .iter()
+                    .flat_map(|part| self.faults_of(&part.operation))
+                    .collect();
+            }
+            Work::EachNode(target, _) => (
+                std::slice::from_ref(&operation.kind),
+                std::slice::from_ref(target),
+            ),
             Work::Resolve { targets, .. } => (&operation.parts[..], &targets[..]),
             _ => return Vec::new(),
         };
         let actions = || kinds.iter().filter_map(|kind| kind.footprint.node_action());
-        targets.iter().flat_map(|target| self.nodes_of(target)).flat_map(|node| actions().map(move |action| (node, action))).collect()
+        targets
+            .iter()
+            .flat_map(|target| self.nodes_of(target))
+            .flat_map(|node| actions().map(move |action| (node, action)))
+            .collect()
     }
 
     fn property_change(&self, operation: &Operation) -> Option<(Vec<BrokerId>, PropertyChange)> {
-        let Work::EachNode(target, _) = &operation.work else { return None };
+        let Work::EachNode(target, _) = &operation.work else {
+            return None;
+        };
         Some((self.nodes_of(target), operation.broker_properties.clone()?))
     }
 
@@ -308,16 +521,36 @@ mod tests {
 
     /// Brokers 0 and 1, and the dedicated controller 7.
     fn cluster() -> Existing {
-        let broker = |id| BrokerView { id: BrokerId(id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
-        let survey =
-            Survey { cluster_id: "id".to_owned(), brokers: vec![broker(0), broker(1)], voters: vec![BrokerId(7)], ..Survey::default() };
+        let broker = |id| BrokerView {
+            id: BrokerId(id),
+            listener: HostPort::new("127.0.0.1", 1),
+            rack: None,
+            is_fenced: false,
+        };
+        let survey = Survey {
+            cluster_id: "id".to_owned(),
+            brokers: vec![broker(0), broker(1)],
+            voters: vec![BrokerId(7)],
+            ..Survey::default()
+        };
         let cluster_id = survey.cluster_id.clone();
         let brokers = survey.broker_ids();
         let controllers = survey.voters.clone();
-        let additions =
-            Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
-        let endpoint =
-            ClusterEndpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
+        let additions = Additions {
+            cluster: ExistingSpec {
+                cluster_id,
+                brokers,
+                controllers,
+                ..Default::default()
+            },
+            ..Default::default()
+        };
+        let endpoint = ClusterEndpoint {
+            bootstrap: Vec::new(),
+            controllers: Vec::new(),
+            security: Default::default(),
+            clock: Clock::real(),
+        };
         Existing {
             endpoint,
             survey,
@@ -331,61 +564,219 @@ mod tests {
 
     #[test]
     fn a_step_needs_support_permission_and_a_way_to_its_nodes() {
-        const COMMANDS: &str = "[[node]]\nid = 0\nkill = ['k']\nstart = ['s']\n[[node]]\nid = 7\nkill = ['k']\nstart = ['s']";
+        const COMMANDS: &str = "[[node]]\nid = 0\nkill = ['k']\nstart = ['s']\n[[node]]\nid = \
+                                7\nkill = ['k']\nstart = ['s']";
         const PODS: &str = "[pods]\nselector = 'app=kafka'";
         const COMPOSE: &str = "[compose]\nproject = 'p'";
         for (step, map, (faults, exec), expected) in [
-            ("add-partitions = { topic = 't', to = 2 }", "", (false, false), ""),
-            ("config = { topic = 't', set = { retention.ms = 9 } }", "", (false, false), ""),
-            ("link = { from = 'clients', to = 0, fault = 'reset' }", "", (false, false), ""),
-            ("config = { broker = 0, set = { num.io.threads = 9 } }", "", (false, true), "add --allow-faults"),
-            ("repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 0 } }] }", COMPOSE, (false, true), "add --allow-faults"),
-            ("config = { broker = 0, set = { log.retention.ms = 9 } }", "", (true, true), "can damage the records of every topic"),
-            ("config = { broker = 'all', unset = ['log.cleanup.policy'] }", "", (true, true), "can damage the records of every topic"),
-            ("config = { broker = 0, set = { unclean.leader.election.enable = true } }", "", (false, false), "can damage the records"),
-            ("config = { broker = 0, set = { max.connections.per.ip = 1 } }", "", (true, true), "may keep chaos from restoring it"),
-            ("config = { broker = 0, unset = ['max.connections.per.ip.overrides'] }", "", (true, true), "from restoring it"),
-            ("config = { broker = 0, set = { listener.name.a.max.connection.creation.rate = 0 } }", "", (true, true), "from restoring it"),
-            ("config = { broker = 0, set = { ssl.cipher.suites = 'x' } }", "", (true, true), "from restoring it"),
-            ("config = { broker = 0, set = { log.cleaner.dedupe.buffer.size = 9000000000 } }", "", (true, true), "from restoring it"),
-            ("config = { broker = 0, set = { leader.replication.throttled.rate = 1 } }", "", (true, false), ""),
-            ("power-loss = { broker = 0 }", COMPOSE, (true, true), "does not support"),
-            ("restart = { broker = 0, how = 'power-loss' }", COMPOSE, (true, true), "does not support"),
+            (
+                "add-partitions = { topic = 't', to = 2 }",
+                "",
+                (false, false),
+                "",
+            ),
+            (
+                "config = { topic = 't', set = { retention.ms = 9 } }",
+                "",
+                (false, false),
+                "",
+            ),
+            (
+                "link = { from = 'clients', to = 0, fault = 'reset' }",
+                "",
+                (false, false),
+                "",
+            ),
+            (
+                "config = { broker = 0, set = { num.io.threads = 9 } }",
+                "",
+                (false, true),
+                "add --allow-faults",
+            ),
+            (
+                "repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 0 } }] }",
+                COMPOSE,
+                (false, true),
+                "add --allow-faults",
+            ),
+            (
+                "config = { broker = 0, set = { log.retention.ms = 9 } }",
+                "",
+                (true, true),
+                "can damage the records of every topic",
+            ),
+            (
+                "config = { broker = 'all', unset = ['log.cleanup.policy'] }",
+                "",
+                (true, true),
+                "can damage the records of every topic",
+            ),
+            (
+                "config = { broker = 0, set = { unclean.leader.election.enable = true } }",
+                "",
+                (false, false),
+                "can damage the records",
+            ),
+            (
+                "config = { broker = 0, set = { max.connections.per.ip = 1 } }",
+                "",
+                (true, true),
+                "may keep chaos from restoring it",
+            ),
+            (
+                "config = { broker = 0, unset = ['max.connections.per.ip.overrides'] }",
+                "",
+                (true, true),
+                "from restoring it",
+            ),
+            (
+                "config = { broker = 0, set = { listener.name.a.max.connection.creation.rate = 0 \
+                 } }",
+                "",
+                (true, true),
+                "from restoring it",
+            ),
+            (
+                "config = { broker = 0, set = { ssl.cipher.suites = 'x' } }",
+                "",
+                (true, true),
+                "from restoring it",
+            ),
+            (
+                "config = { broker = 0, set = { log.cleaner.dedupe.buffer.size = 9000000000 } }",
+                "",
+                (true, true),
+                "from restoring it",
+            ),
+            (
+                "config = { broker = 0, set = { leader.replication.throttled.rate = 1 } }",
+                "",
+                (true, false),
+                "",
+            ),
+            (
+                "power-loss = { broker = 0 }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
+            (
+                "restart = { broker = 0, how = 'power-loss' }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
             ("rolling = {}", COMPOSE, (false, true), "add --allow-faults"),
             ("rolling = {}", COMPOSE, (true, false), ""),
-            ("rolling = {}", COMMANDS, (true, true), "may kill node 1, but it is not mapped"),
-            ("kill = { broker = 'leader-of(t/0)' }", COMMANDS, (true, true), "may kill node 1, but it is not mapped"),
+            (
+                "rolling = {}",
+                COMMANDS,
+                (true, true),
+                "may kill node 1, but it is not mapped",
+            ),
+            (
+                "kill = { broker = 'leader-of(t/0)' }",
+                COMMANDS,
+                (true, true),
+                "may kill node 1, but it is not mapped",
+            ),
             ("restart = { broker = 0 }", COMMANDS, (true, true), ""),
-            ("restart = { broker = 0 }", COMMANDS, (true, false), "add --allow-exec"),
-            ("pause = { broker = 0 }", COMMANDS, (true, true), "may pause node 0, but its [[node]] has no such command"),
-            ("kill = { broker = 'controller' }", COMMANDS, (true, true), "cannot be confirmed"),
+            (
+                "restart = { broker = 0 }",
+                COMMANDS,
+                (true, false),
+                "add --allow-exec",
+            ),
+            (
+                "pause = { broker = 0 }",
+                COMMANDS,
+                (true, true),
+                "may pause node 0, but its [[node]] has no such command",
+            ),
+            (
+                "kill = { broker = 'controller' }",
+                COMMANDS,
+                (true, true),
+                "cannot be confirmed",
+            ),
             ("rolling = { restart = 'stop' }", PODS, (true, false), ""),
-            ("kill = { broker = 0 }", PODS, (false, false), "add --allow-faults"),
-            ("pause = { broker = 0 }", PODS, (true, true), "Kubernetes cannot pause a pod"),
-            ("disconnect = { broker = 0 }", COMPOSE, (true, true), "does not support"),
-            ("limit = { broker = 0, cpus = 1 }", COMPOSE, (true, true), "does not support"),
-            ("upgrade = { kafka = '4.0', nodes = [0] }", COMPOSE, (true, true), "does not support"),
-            ("replace = { broker = 0 }", COMPOSE, (true, true), "does not support"),
+            (
+                "kill = { broker = 0 }",
+                PODS,
+                (false, false),
+                "add --allow-faults",
+            ),
+            (
+                "pause = { broker = 0 }",
+                PODS,
+                (true, true),
+                "Kubernetes cannot pause a pod",
+            ),
+            (
+                "disconnect = { broker = 0 }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
+            (
+                "limit = { broker = 0, cpus = 1 }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
+            (
+                "upgrade = { kafka = '4.0', nodes = [0] }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
+            (
+                "replace = { broker = 0 }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
             ("feature = {}", COMPOSE, (true, true), "does not support"),
             ("add-broker = {}", COMPOSE, (true, true), "does not support"),
-            ("link = { from = 0, to = 1, fault = 'black-hole' }", COMPOSE, (true, true), "does not support"),
+            (
+                "link = { from = 0, to = 1, fault = 'black-hole' }",
+                COMPOSE,
+                (true, true),
+                "does not support",
+            ),
         ] {
             let text = format!(
-                "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'g'\ntopics = ['t']\n\
-                 rate = '1/s'\n[[step]]\nat = '0s'\n{step}\n{map}"
+                "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = \
+                 1\n[[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n[[step]]\nat = \
+                 '0s'\n{step}\n{map}"
             );
             let cluster = cluster();
-            let permissions = Permissions { programs: exec, node_commands: exec, faults, writes: false };
-            let plan = crate::plan::read("p.toml", &cluster.additions.apply(&text)).unwrap().plan;
+            let permissions = Permissions {
+                programs: exec,
+                node_commands: exec,
+                faults,
+                writes: false,
+            };
+            let plan = crate::plan::read("p.toml", &cluster.additions.apply(&text))
+                .unwrap()
+                .plan;
             let error = check(Some(&cluster), permissions, &plan)
                 .err()
                 .inspect(|error| assert!(error.is_request_fault()))
                 .map(|error| error.to_string());
             assert!(
-                error.as_ref().map_or(expected.is_empty(), |error| !expected.is_empty() && error.contains(expected)),
+                error
+                    .as_ref()
+                    .map_or(expected.is_empty(), |error| !expected.is_empty()
+                        && error.contains(expected)),
                 "{step}: {error:?}"
             );
-            assert!(check(None, permissions, &plan).unwrap_err().to_string().contains("add --bootstrap"));
+            assert!(
+                check(None, permissions, &plan)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("add --bootstrap")
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Connects a run to the benchmark that it is part of. The run reports its result while its load is still on, and the next run ends it.
+//! Connects a run to the benchmark that it is part of. The run reports its result while its load is
+//! still on, and the next run ends it.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use crate::analyze::load_test::model::LoadTest;
 use crate::analyze::load_test::window::Measurement;
 use crate::clock::Moment;
 
-/// The drain of such a run. What an overloaded run still has in its buffers would compete with the next one.
+/// The drain of such a run. What an overloaded run still has in its buffers would compete with the
+/// next one.
 pub(super) const DRAIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -35,7 +37,14 @@ pub(crate) struct Handover {
 impl Handover {
     /// Call it when the first record is due.
     pub(super) fn take_over(&self, steady: Moment) {
-        self.started.get_or_init(|| (steady, self.previous.as_ref().is_some_and(|end| !end.is_cancelled())));
+        self.started.get_or_init(|| {
+            (
+                steady,
+                self.previous
+                    .as_ref()
+                    .is_some_and(|end| !end.is_cancelled()),
+            )
+        });
         if let Some(item) = &self.previous {
             item.cancel();
         }

@@ -30,8 +30,8 @@ const RESET_LINE_CHARS_MAX: usize = 300;
 /// The time of a hunt that runs until its list is complete.
 const UNLIMITED: Duration = Duration::from_secs(365 * 86_400);
 
-const PARALLEL_HINT: &str =
-    "it has no file open for writing, and connects only to Kafka; unless it keeps other state, --parallel 4 is faster";
+const PARALLEL_HINT: &str = "it has no file open for writing, and connects only to Kafka; unless \
+                             it keeps other state, --parallel 4 is faster";
 
 /// What the trials of a hunt share.
 pub(crate) struct Hunt<'a> {
@@ -53,11 +53,15 @@ pub(crate) struct Hunt<'a> {
 }
 
 impl Hunt<'_> {
-    /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
+    /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is
+    /// removed in any case.
     pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
         let began = self.series.clock.now();
         let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
-        workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;
+        workloads
+            .iter()
+            .try_for_each(|workload| workload.check_ports())
+            .map_err(RunError::from)?;
         let outcome = self.series.execute(self.trials(search, began)).await;
         if let Some(StopCause::Panic(text)) = self.series.stop.cause() {
             return Err(RunError::Panicked(text.clone()).into());
@@ -68,7 +72,9 @@ impl Hunt<'_> {
     /// After an error, the running trials are stopped in order, so that their processes end.
     async fn trials(&self, search: &mut Search, began: Moment) -> anyhow::Result<()> {
         if self.existing.is_none() {
-            self.series.start_cluster(&self.base.plan, self.folder).await?;
+            self.series
+                .start_cluster(&self.base.plan, self.folder)
+                .await?;
         }
         let earlier = search.elapsed;
         let total = self.time.unwrap_or(UNLIMITED);
@@ -76,20 +82,44 @@ impl Hunt<'_> {
         let mut running = FuturesUnordered::new();
         let mut failure = None;
         loop {
-            while running.len() < self.parallel && self.series.may_continue() && self.series.clock.now() < deadline {
+            while running.len() < self.parallel
+                && self.series.may_continue()
+                && self.series.clock.now() < deadline
+            {
                 let remaining = deadline.since(self.series.clock.now());
-                let budget = Budget { total, remaining, parallel: self.parallel, uses_spare_time: self.time.is_some() };
-                let Some(trial) = search.start(budget) else { break };
-                let left = if self.time.is_some() { format!("{} s", remaining.as_secs()) } else { search.faults_left().to_string() };
-                let counts = format!("{} tried, {} found, {left} left", search.faults_tried(), search.findings());
-                self.series.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
+                let budget = Budget {
+                    total,
+                    remaining,
+                    parallel: self.parallel,
+                    uses_spare_time: self.time.is_some(),
+                };
+                let Some(trial) = search.start(budget) else {
+                    break;
+                };
+                let left = if self.time.is_some() {
+                    format!("{} s", remaining.as_secs())
+                } else {
+                    search.faults_left().to_string()
+                };
+                let counts = format!(
+                    "{} tried, {} found, {left} left",
+                    search.faults_tried(),
+                    search.findings()
+                );
+                self.series.screen.stage(&format!(
+                    "trial {} ({counts}): {}",
+                    trial.number,
+                    trial.describe()
+                ));
                 running.push(async move {
                     let began = self.series.clock.now();
                     let outcome = self.trial(&trial, deadline).await;
                     (trial, outcome, self.series.clock.now().since(began))
                 });
             }
-            let Some((trial, outcome, took)) = running.next().await else { return failure.map_or(Ok(()), Err) };
+            let Some((trial, outcome, took)) = running.next().await else {
+                return failure.map_or(Ok(()), Err);
+            };
             search.elapsed = earlier + self.series.clock.now().since(began);
             match &outcome {
                 Ok(Some(outcome)) => {
@@ -99,7 +129,11 @@ impl Hunt<'_> {
                 }
                 _ => search.cancel(&trial),
             }
-            if trial.is_clean_run() && search.seems_stateless() && self.parallel == 1 && self.reset.is_none() {
+            if trial.is_clean_run()
+                && search.seems_stateless()
+                && self.parallel == 1
+                && self.reset.is_none()
+            {
                 self.series.screen.note(Tone::Plain, PARALLEL_HINT);
             }
             if let Err(error) = outcome.and_then(|_| (self.save)(search)) {
@@ -115,16 +149,29 @@ impl Hunt<'_> {
         let folder = self.folder.join(trial_folder(trial.number));
         // A hunt that was killed may have begun a trial with this number.
         let _ = std::fs::remove_dir_all(&folder);
-        let permissions = Permissions { programs: true, ..Permissions::default() };
-        let site = Site { existing: self.existing, workers: None };
-        let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, site, permissions, Some(folder.clone()));
+        let permissions = Permissions {
+            programs: true,
+            ..Permissions::default()
+        };
+        let site = Site {
+            existing: self.existing,
+            workers: None,
+        };
+        let mut options = RunOptions::new(
+            &(self.plan)(trial, &namespace)?,
+            site,
+            permissions,
+            Some(folder.clone()),
+        );
         options.lent = self.series.cluster();
         let on_existing = match self.existing {
             None => None,
-            // Each trial is a run with a prefix and a journal of its own, and removes what it has created.
+            // Each trial is a run with a prefix and a journal of its own, and removes what it has
+            // created.
             Some(cluster) => {
-                let id =
-                    existing::check(Some(cluster), permissions, &options.plan).and_then(|()| cluster.run_id()).map_err(RunError::from)?;
+                let id = existing::check(Some(cluster), permissions, &options.plan)
+                    .and_then(|()| cluster.run_id())
+                    .map_err(RunError::from)?;
                 namespace = cluster::existing::prefix_of(id.as_str());
                 Some((cluster, id))
             }
@@ -132,7 +179,11 @@ impl Hunt<'_> {
         let stop = Stop::without_panic_hook();
         let screen = Screen::new(Style::Quiet, false, self.series.clock.clone());
         let cut_short = || async {
-            let _ = tokio::time::timeout_at(self.series.clock.instant_of(deadline), self.series.stop.requested()).await;
+            let _ = tokio::time::timeout_at(
+                self.series.clock.instant_of(deadline),
+                self.series.stop.requested(),
+            )
+            .await;
         };
         tokio::select! {
             () = cut_short() => return Ok(None),
@@ -140,7 +191,17 @@ impl Hunt<'_> {
         }
         let mut run = std::pin::pin!(self.series.track(async {
             match on_existing {
-                Some((cluster, id)) => Box::pin(run_on_existing(cluster, id, &options, &screen, &self.series.clock, &stop)).await,
+                Some((cluster, id)) => {
+                    Box::pin(run_on_existing(
+                        cluster,
+                        id,
+                        &options,
+                        &screen,
+                        &self.series.clock,
+                        &stop,
+                    ))
+                    .await
+                }
                 None => Box::pin(run_at(&options, &screen, &self.series.clock, &stop)).await,
             }
         }));
@@ -155,8 +216,17 @@ impl Hunt<'_> {
             }
         };
         // A process that printed nothing has an empty file, and one that did not start has none.
-        let log = Masked::new(&String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()));
-        let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
+        let log = Masked::new(&String::from_utf8_lossy(
+            &std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default(),
+        ));
+        let fed = Vec::from_iter(
+            self.base
+                .plan
+                .producers
+                .iter()
+                .flat_map(|group| &group.topics)
+                .map(TopicName::as_str),
+        );
         let outcome = Outcome::of(trial, &ended.taken.findings, &log, &namespace, &fed);
         if !outcome.is_worth_keeping() && !trial.is_clean_run() {
             let _ = std::fs::remove_dir_all(&folder);
@@ -169,10 +239,15 @@ impl Hunt<'_> {
     }
 
     async fn clean_up(&self, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
-        let Some(cluster) = self.series.cluster() else { return Ok(()) };
+        let Some(cluster) = self.series.cluster() else {
+            return Ok(());
+        };
         if trial.kills_broker() {
             cluster
-                .reset(&self.base.plan.cluster, &up_options(&self.series.screen.of_a_part(), &self.series.clock))
+                .reset(
+                    &self.base.plan.cluster,
+                    &up_options(&self.series.screen.of_a_part(), &self.series.clock),
+                )
                 .await
                 .map_err(RunError::from)?;
         }
@@ -180,20 +255,41 @@ impl Hunt<'_> {
     }
 
     async fn reset_state(&self) -> anyhow::Result<()> {
-        let Some(script) = self.reset else { return Ok(()) };
+        let Some(script) = self.reset else {
+            return Ok(());
+        };
         let mut command = tokio::process::Command::new("sh");
         command.args(["-c", script]);
-        let failed = |reason| RunError::from(EngineError::App { app: "app".to_owned(), reason, is_plan_fault: true });
+        let failed = |reason| {
+            RunError::from(EngineError::App {
+                app: "app".to_owned(),
+                reason,
+                is_plan_fault: true,
+            })
+        };
         let finished = subprocess::run(command, "", Capture::Stderr, RESET_WITHIN).await;
-        let Finished { status, output } = finished.map_err(|error| failed(format!("the command of --reset did not start: {error}")))?;
+        let Finished { status, output } = finished
+            .map_err(|error| failed(format!("the command of --reset did not start: {error}")))?;
         let reason = match status {
             Some(status) if status.success() => return Ok(()),
-            Some(status) => format!("the command of --reset failed ({status}); it must also succeed when there is nothing to reset"),
-            None => format!("the command of --reset did not end within {} s", RESET_WITHIN.as_secs()),
+            Some(status) => format!(
+                "the command of --reset failed ({status}); it must also succeed when there is \
+                 nothing to reset"
+            ),
+            None => format!(
+                "the command of --reset did not end within {} s",
+                RESET_WITHIN.as_secs()
+            ),
         };
-        let mut masker = Masker::new(secret::of_invocation(&[script.to_owned()], &BTreeMap::new()));
+        let mut masker = Masker::new(secret::of_invocation(
+            &[script.to_owned()],
+            &BTreeMap::new(),
+        ));
         let last = masker.mask(&output).last_line(RESET_LINE_CHARS_MAX);
-        let reason = reason + &last.map(|line| format!("\n  its last error: {line}")).unwrap_or_default();
+        let reason = reason
+            + &last
+                .map(|line| format!("\n  its last error: {line}"))
+                .unwrap_or_default();
         Err(failed(reason).into())
     }
 }

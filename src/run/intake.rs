@@ -1,4 +1,5 @@
-//! The only reader of a run's events. It writes the files, updates the analysis and draws the screen.
+//! The only reader of a run's events. It writes the files, updates the analysis and draws the
+//! screen.
 //!
 //! It has its own thread, because file I/O would block the runtime workers that send records.
 
@@ -48,7 +49,8 @@ pub(super) struct Intake {
     outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
 
-/// The results of a run that has emitted its last event. They are computed whether or not this is awaited.
+/// The results of a run that has emitted its last event. They are computed whether or not this is
+/// awaited.
 pub(super) type PendingResults = BoxFuture<'static, Result<RunResults, RunError>>;
 
 /// The results of a run.
@@ -65,8 +67,17 @@ impl RunResults {
     pub(crate) fn view(&self, view: View, colours: bool) -> String {
         // A run has an HTML report if its first event was recorded.
         let has_report = self.analysis.run().is_some();
-        let place = Place { folder: self.folder.path(), has_page: has_report };
-        Summary { run: self.analysis.run(), findings: &self.findings, location: place, view }.render(colours)
+        let place = Place {
+            folder: self.folder.path(),
+            has_page: has_report,
+        };
+        Summary {
+            run: self.analysis.run(),
+            findings: &self.findings,
+            location: place,
+            view,
+        }
+        .render(colours)
     }
 
     pub(super) fn started(&self) -> Option<&RunStarted> {
@@ -75,7 +86,11 @@ impl RunResults {
 
     /// The run as a JUnit suite.
     pub(crate) fn suite(&self) -> Suite<'_> {
-        Suite { run: self.analysis.run(), findings: &self.findings, folder: self.folder.path() }
+        Suite {
+            run: self.analysis.run(),
+            findings: &self.findings,
+            folder: self.folder.path(),
+        }
     }
 
     /// The content of `run.json`.
@@ -120,14 +135,26 @@ impl Intake {
             load_on_links: load_sender,
         };
         // This runtime only drives timers and the event channel.
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .build()
+            .map_err(RunError::Thread)?;
         let until = ended.clone();
         let read = move || {
-            // A panic drops `tx`, which `finish` detects. Sending fails only if the receiver is gone.
+            // A panic drops `tx`, which `finish` detects. Sending fails only if the receiver is
+            // gone.
             let _ = tx.send(runtime.block_on(reader.read(until)));
         };
-        thread::Builder::new().name("chaos-events".to_owned()).spawn(read).map_err(RunError::Thread)?;
-        Ok(Self { completed, load_on_links, ended, outcome })
+        thread::Builder::new()
+            .name("chaos-events".to_owned())
+            .spawn(read)
+            .map_err(RunError::Thread)?;
+        Ok(Self {
+            completed,
+            load_on_links,
+            ended,
+            outcome,
+        })
     }
 
     /// Call after the last event. Drains the channel, completes the files and ends the thread.
@@ -139,7 +166,9 @@ impl Intake {
         Box::pin(async move {
             match self.outcome.await {
                 Ok(outcome) => Ok(outcome?),
-                Err(_) => Err(RunError::Panicked("the result writer thread has exited".to_owned())),
+                Err(_) => Err(RunError::Panicked(
+                    "the result writer thread has exited".to_owned(),
+                )),
             }
         })
     }
@@ -156,7 +185,8 @@ struct IntakeThread {
     supervisor: Supervisor,
     /// The Prometheus page and its state; `None` without `--metrics`.
     metrics: Option<(Page, Meters, GroupPage)>,
-    /// The first file error. After it nothing is written, but events are still read so that the channel does not fill up.
+    /// The first file error. After it nothing is written, but events are still read so that the
+    /// channel does not fill up.
     failure: Option<RecordError>,
     completed: CancellationToken,
     load_on_links: watch::Sender<Option<f64>>,
@@ -194,7 +224,11 @@ impl IntakeThread {
             return Err(failure);
         }
         let (folder, analysis, findings) = self.results.finish()?;
-        Ok(RunResults { folder, findings, analysis })
+        Ok(RunResults {
+            folder,
+            findings,
+            analysis,
+        })
     }
 
     fn handle(&mut self, event: &TimedEvent) {
@@ -203,16 +237,23 @@ impl IntakeThread {
             self.attempt(|results| results.write(&earlier));
         }
         self.attempt(|results| results.write(event));
-        if matches!(event.event, Event::PhaseStarted { phase: Phase::Drain }) {
+        if matches!(
+            event.event,
+            Event::PhaseStarted {
+                phase: Phase::Drain
+            }
+        ) {
             self.completed.cancel();
-            self.load_on_links.send_replace(self.results.analysis().load_on_links());
+            self.load_on_links
+                .send_replace(self.results.analysis().load_on_links());
         }
         let recovered = self.live.fold(event);
         if let Some((_, meters, _)) = &mut self.metrics {
             meters.fold(event);
         }
         let line = self.narrator.line(event);
-        let recovery = recovered.and_then(|recovered| self.narrator.recovered(event.time_us, &recovered));
+        let recovery =
+            recovered.and_then(|recovered| self.narrator.recovered(event.time_us, &recovered));
         for (tone, line) in line.into_iter().chain(recovery) {
             self.screen.note(tone, &line);
         }
@@ -231,11 +272,15 @@ impl IntakeThread {
 
     fn set_page(&mut self) {
         if let Some((page, meters, groups)) = &mut self.metrics {
-            page.set(exposition::text(meters, self.live.groups()) + groups.update(self.results.analysis()));
+            page.set(
+                exposition::text(meters, self.live.groups())
+                    + groups.update(self.results.analysis()),
+            );
         }
     }
 
-    /// Runs a file operation, unless one has failed before. A failure stops the run, because its results would be incomplete.
+    /// Runs a file operation, unless one has failed before. A failure stops the run, because its
+    /// results would be incomplete.
     fn attempt(&mut self, work: impl FnOnce(&mut Results) -> Result<(), RecordError>) {
         if self.failure.is_some() {
             return;

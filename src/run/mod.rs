@@ -16,7 +16,8 @@
 //! cli -> hunt -> series -> conductor                    generated plans that share one cluster
 //! ```
 //!
-//! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in `analyze`.
+//! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in
+//! `analyze`.
 
 mod audit;
 mod bench;

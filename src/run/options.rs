@@ -26,7 +26,8 @@ pub struct RunOptions<'a> {
     pub(crate) keep: bool,
     /// Use a kept cluster that matches, if there is one.
     pub(crate) reuse: bool,
-    /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner removes it.
+    /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner
+    /// removes it.
     pub lent: Option<Arc<dyn Deployment>>,
     pub(crate) request_log: bool,
     pub(crate) metrics: Option<SocketAddr>,
@@ -35,7 +36,12 @@ pub struct RunOptions<'a> {
 }
 
 impl<'a> RunOptions<'a> {
-    pub fn new(parsed: &Parsed, site: Site<'a>, permissions: Permissions, out: Option<PathBuf>) -> Self {
+    pub fn new(
+        parsed: &Parsed,
+        site: Site<'a>,
+        permissions: Permissions,
+        out: Option<PathBuf>,
+    ) -> Self {
         let warnings = parsed.warnings.lines();
         Self {
             plan: parsed.plan.clone(),
@@ -61,12 +67,19 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    pub(crate) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
+    pub(crate) fn options<'a>(
+        &'a self,
+        workers: Option<&'a Workers>,
+        out: Option<PathBuf>,
+    ) -> RunOptions<'a> {
         RunOptions::new(&self.checked, self.site(workers), self.permissions, out)
     }
 
     pub(crate) fn site<'a>(&'a self, workers: Option<&'a Workers>) -> Site<'a> {
-        Site { existing: self.existing.as_ref(), workers }
+        Site {
+            existing: self.existing.as_ref(),
+            workers,
+        }
     }
 }
 
@@ -80,18 +93,26 @@ pub struct Site<'a> {
 impl<'a> Site<'a> {
     /// All clients run in this process.
     pub(crate) fn of(existing: Option<&'a Existing>) -> Self {
-        Self { existing, workers: None }
+        Self {
+            existing,
+            workers: None,
+        }
     }
 
-    /// Whether another process writes to the brokers. The user's programs do not count, because they depend on this process's proxy.
+    /// Whether another process writes to the brokers. The user's programs do not count, because
+    /// they depend on this process's proxy.
     pub(super) fn writes_elsewhere(self, plan: &Scenario) -> bool {
         self.workers.is_some()
-            || plan.producers.iter().any(|group| group.engine == EngineKind::Java)
+            || plan
+                .producers
+                .iter()
+                .any(|group| group.engine == EngineKind::Java)
             || plan.groups.iter().any(|group| group.output.is_some())
     }
 }
 
-/// What the user has allowed. Plans get shared, so this never comes from a plan. The default allows nothing.
+/// What the user has allowed. Plans get shared, so this never comes from a plan. The default allows
+/// nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Permissions {
     /// Running the plan's applications and images on this machine.
@@ -106,15 +127,33 @@ pub struct Permissions {
 
 impl Permissions {
     pub(crate) fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
-        cluster.own_image().filter(|_| !self.programs).map_or(Ok(()), |image| Err(ClusterError::ImageNotAllowed(image.clone())))
+        cluster
+            .own_image()
+            .filter(|_| !self.programs)
+            .map_or(Ok(()), |image| {
+                Err(ClusterError::ImageNotAllowed(image.clone()))
+            })
     }
 
     pub(crate) fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
         self.check_images(&plan.cluster)?;
-        let first = plan.other_program().or(plan.apps.first().map(|app| app.name.as_str()));
-        let Some(name) = first.filter(|_| !self.programs) else { return Ok(()) };
-        let what = if plan.content_of(name).is_some() { "registers a schema" } else { "runs a command or an image on this machine" };
+        let first = plan
+            .other_program()
+            .or(plan.apps.first().map(|app| app.name.as_str()));
+        let Some(name) = first.filter(|_| !self.programs) else {
+            return Ok(());
+        };
+        let what = if plan.content_of(name).is_some() {
+            "registers a schema"
+        } else {
+            "runs a command or an image on this machine"
+        };
         let reason = format!("the plan {what}; review it with --dry-run, then add --allow-exec");
-        Err(EngineError::App { app: name.to_owned(), reason, is_plan_fault: true }.into())
+        Err(EngineError::App {
+            app: name.to_owned(),
+            reason,
+            is_plan_fault: true,
+        }
+        .into())
     }
 }

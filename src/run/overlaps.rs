@@ -12,7 +12,11 @@ use crate::model::Target;
 pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
 
 pub(super) fn of(steps: &[Timed], brokers: &[BrokerId]) -> Overlaps {
-    let mut walk = Walk { brokers, down: BTreeSet::new(), overlaps: Overlaps::new() };
+    let mut walk = Walk {
+        brokers,
+        down: BTreeSet::new(),
+        overlaps: Overlaps::new(),
+    };
     for step in flatten(steps) {
         walk.visit(&step.operation, &step.operation.work);
     }
@@ -43,13 +47,18 @@ impl Walk<'_> {
                 }
             }
             Work::Resolve { targets, then, .. } => {
-                let nodes: Option<Vec<_>> = targets.iter().map(|target| self.fixed_nodes(target)).collect();
+                let nodes: Option<Vec<_>> = targets
+                    .iter()
+                    .map(|target| self.fixed_nodes(target))
+                    .collect();
                 if let Some(work) = &nodes.and_then(|nodes| then(nodes.concat()).ok()) {
                     self.visit(operation, work);
                 }
             }
             Work::EachNode(target, _) => {
-                let Some(action) = operation.kind.footprint.node_action() else { return };
+                let Some(action) = operation.kind.footprint.node_action() else {
+                    return;
+                };
                 let is_fault = action.repair().is_some();
                 for node in self.fixed_nodes(target).into_iter().flatten() {
                     self.down.remove(&node);
@@ -73,19 +82,55 @@ mod tests {
     #[test]
     fn faults_overlap_until_their_repair() {
         for (actions, expected) in [
-            (&["restart = { broker = 'all' }"][..], "{(2, {1}), (3, {1, 2})}"),
-            (&["rolling = {}", "restart = { broker = 1 }", "restart = { broker = 2 }"], "{}"),
             (
-                &["pause = { broker = 3 }", "restart = { broker = 1, how = 'stop' }", "unpause = { broker = 3 }", "kill = { broker = 2 }"],
+                &["restart = { broker = 'all' }"][..],
+                "{(2, {1}), (3, {1, 2})}",
+            ),
+            (
+                &[
+                    "rolling = {}",
+                    "restart = { broker = 1 }",
+                    "restart = { broker = 2 }",
+                ],
+                "{}",
+            ),
+            (
+                &[
+                    "pause = { broker = 3 }",
+                    "restart = { broker = 1, how = 'stop' }",
+                    "unpause = { broker = 3 }",
+                    "kill = { broker = 2 }",
+                ],
                 "{(1, {3})}",
             ),
-            (&["kill = { broker = 2 }", "repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 3 } }] }"], "{(3, {2})}"),
-            (&["kill = { broker = 2 }", "restart = { broker = 'random' }"], "{}"),
+            (
+                &[
+                    "kill = { broker = 2 }",
+                    "repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 3 } }] }",
+                ],
+                "{(3, {2})}",
+            ),
+            (
+                &["kill = { broker = 2 }", "restart = { broker = 'random' }"],
+                "{}",
+            ),
         ] {
-            let steps = String::from_iter(actions.iter().map(|action| format!("[[step]]\nat = '0s'\n{action}\n")));
-            let plan = crate::plan::read("p.toml", &format!("name = 'p'\nproducers = []\n{steps}")).unwrap().plan;
-            let ids = |(node, down): (BrokerId, BTreeSet<BrokerId>)| (node.0, BTreeSet::from_iter(down.iter().map(|node| node.0)));
-            let found = BTreeSet::from_iter(of(&plan.steps, &[1, 2, 3].map(BrokerId)).into_iter().map(ids));
+            let steps = String::from_iter(
+                actions
+                    .iter()
+                    .map(|action| format!("[[step]]\nat = '0s'\n{action}\n")),
+            );
+            let plan = crate::plan::read("p.toml", &format!("name = 'p'\nproducers = []\n{steps}"))
+                .unwrap()
+                .plan;
+            let ids = |(node, down): (BrokerId, BTreeSet<BrokerId>)| {
+                (node.0, BTreeSet::from_iter(down.iter().map(|node| node.0)))
+            };
+            let found = BTreeSet::from_iter(
+                of(&plan.steps, &[1, 2, 3].map(BrokerId))
+                    .into_iter()
+                    .map(ids),
+            );
             assert_eq!(format!("{found:?}"), expected, "{actions:?}");
         }
     }

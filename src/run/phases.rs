@@ -13,7 +13,8 @@ pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
 /// Timeout for the whole drain phase, including closing the clients.
 const DRAIN_AND_CLOSE_MAX: Duration = Duration::from_secs(15);
 
-/// Minimum time from the end of the steps to the end of the load, so that every group learns the end in advance.
+/// Minimum time from the end of the steps to the end of the load, so that every group learns the
+/// end in advance.
 const END_LEAD: Duration = Duration::from_millis(100);
 
 /// How often a run in its grace period checks whether it can end.
@@ -45,8 +46,8 @@ pub(super) struct PhaseMachine {
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
-    /// If set, recovery ends only after [`Phases::release`]. The decision is due shortly before the planned end, but not before this
-    /// moment.
+    /// If set, recovery ends only after [`Phases::release`]. The decision is due shortly before the
+    /// planned end, but not before this moment.
     held_until: Option<Moment>,
 }
 
@@ -55,7 +56,11 @@ impl PhaseMachine {
     pub(super) fn start(plan: model::Phases, has_steps: bool, load_start: Moment) -> Self {
         let steady_at = load_start + plan.warmup;
         let steps_at = steady_at + plan.steady;
-        let (phase, until) = if plan.warmup.is_zero() { (Phase::Steady, steps_at) } else { (Phase::Warmup, steady_at) };
+        let (phase, until) = if plan.warmup.is_zero() {
+            (Phase::Steady, steps_at)
+        } else {
+            (Phase::Warmup, steady_at)
+        };
         Self {
             steady_at,
             steps_at,
@@ -80,14 +85,22 @@ impl PhaseMachine {
     }
 
     fn decision_at(&self) -> Option<Moment> {
-        let (until, held_until) = self.until.zip(self.held_until).filter(|_| self.phase == Phase::Recovery)?;
+        let (until, held_until) = self
+            .until
+            .zip(self.held_until)
+            .filter(|_| self.phase == Phase::Recovery)?;
         Some(held_until.max(until - 2 * END_LEAD))
     }
 
     /// `Some` if it is time to [`Self::extend`] or [`Self::release`].
     pub(super) fn undecided(&self, now: Moment) -> Option<Ending> {
-        let planned = self.until.filter(|_| self.decision_at().is_some_and(|at| now >= at))?;
-        Some(Ending { steps_ended: planned - self.recovery, planned })
+        let planned = self
+            .until
+            .filter(|_| self.decision_at().is_some_and(|at| now >= at))?;
+        Some(Ending {
+            steps_ended: planned - self.recovery,
+            planned,
+        })
     }
 
     pub(super) fn extend(&mut self, now: Moment) {
@@ -118,21 +131,27 @@ impl PhaseMachine {
         }
     }
 
-    /// Applies an input and returns the phase that it starts, if any. A call advances at most one phase, so repeat it with [`PhaseInput::Tick`]
-    /// until it returns `None`.
+    /// Applies an input and returns the phase that it starts, if any. A call advances at most one
+    /// phase, so repeat it with [`PhaseInput::Tick`] until it returns `None`.
     pub(super) fn on(&mut self, input: PhaseInput, now: Moment) -> Option<Phase> {
         let due = self.until.is_some_and(|until| now >= until);
         let drain_end = now + DRAIN_AND_CLOSE_MAX + self.longer_drain;
         let (phase, until) = match (self.phase, input) {
             (Phase::End, _) => return None,
             (_, PhaseInput::Stop) | (Phase::Drain, PhaseInput::Settled) => (Phase::End, None),
-            (Phase::Warmup | Phase::Steady | Phase::Recovery, PhaseInput::Completed) => (Phase::Drain, Some(drain_end)),
+            (Phase::Warmup | Phase::Steady | Phase::Recovery, PhaseInput::Completed) => {
+                (Phase::Drain, Some(drain_end))
+            }
             (Phase::Warmup, _) if due => (Phase::Steady, Some(self.steps_at)),
             (Phase::Steady, _) if due && self.has_steps => (Phase::Steps, None),
             // Measured from the planned time, so that a busy machine does not lengthen the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
-            (Phase::Steps, PhaseInput::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
-            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(drain_end)),
+            (Phase::Steps, PhaseInput::StepsOver) => {
+                (Phase::Recovery, Some(now + self.recovery.max(END_LEAD)))
+            }
+            (Phase::Recovery, _) if due && self.held_until.is_none() => {
+                (Phase::Drain, Some(drain_end))
+            }
             (Phase::Drain, _) if due => (Phase::End, None),
             _ => return None,
         };
@@ -153,12 +172,17 @@ mod tests {
 
     fn phases(warmup: u64, steady: u64, recovery: u64, has_steps: bool) -> (Clock, PhaseMachine) {
         let clock = Clock::manual();
-        let plan = model::Phases { warmup: seconds(warmup), steady: seconds(steady), recovery: seconds(recovery) };
+        let plan = model::Phases {
+            warmup: seconds(warmup),
+            steady: seconds(steady),
+            recovery: seconds(recovery),
+        };
         let phases = PhaseMachine::start(plan, has_steps, clock.now());
         (clock, phases)
     }
 
-    /// Ticks once a second for `count` seconds. Returns the phases that began, each with its second.
+    /// Ticks once a second for `count` seconds. Returns the phases that began, each with its
+    /// second.
     fn tick(clock: &Clock, phases: &mut PhaseMachine, count: u64) -> Vec<(u64, Phase)> {
         let mut begun = Vec::new();
         for second in 1..=count {
@@ -174,19 +198,39 @@ mod tests {
     fn a_run_with_steps_waits_for_their_end() {
         let (clock, mut phases) = phases(5, 10, 30, true);
         assert_eq!(phases.phase(), Phase::Warmup);
-        assert_eq!(tick(&clock, &mut phases, 100), [(5, Phase::Steady), (15, Phase::Steps)]);
+        assert_eq!(
+            tick(&clock, &mut phases, 100),
+            [(5, Phase::Steady), (15, Phase::Steps)]
+        );
         assert_eq!(phases.until(), None);
-        assert_eq!(phases.on(PhaseInput::StepsOver, clock.now()), Some(Phase::Recovery));
+        assert_eq!(
+            phases.on(PhaseInput::StepsOver, clock.now()),
+            Some(Phase::Recovery)
+        );
         assert_eq!(tick(&clock, &mut phases, 29), []);
         assert_eq!(tick(&clock, &mut phases, 1), [(1, Phase::Drain)]);
-        assert_eq!(phases.on(PhaseInput::Settled, clock.now()), Some(Phase::End));
-        assert_eq!(phases.on(PhaseInput::Stop, clock.now()), None, "a run ends once");
+        assert_eq!(
+            phases.on(PhaseInput::Settled, clock.now()),
+            Some(Phase::End)
+        );
+        assert_eq!(
+            phases.on(PhaseInput::Stop, clock.now()),
+            None,
+            "a run ends once"
+        );
     }
 
     #[test]
     fn a_run_without_steps_goes_straight_to_recovery() {
         let (clock, mut phases) = phases(2, 10, 6, false);
-        assert_eq!(tick(&clock, &mut phases, 20), [(2, Phase::Steady), (12, Phase::Recovery), (18, Phase::Drain)]);
+        assert_eq!(
+            tick(&clock, &mut phases, 20),
+            [
+                (2, Phase::Steady),
+                (12, Phase::Recovery),
+                (18, Phase::Drain)
+            ]
+        );
     }
 
     #[test]
@@ -195,7 +239,10 @@ mod tests {
         let end = clock.now() + seconds(8);
         assert_eq!(without.load_end(), Some(end));
         tick(&clock, &mut without, 8);
-        assert_eq!((without.phase(), without.load_end()), (Phase::Drain, Some(end)));
+        assert_eq!(
+            (without.phase(), without.load_end()),
+            (Phase::Drain, Some(end))
+        );
         let (clock, mut with) = phases(0, 8, 0, true);
         tick(&clock, &mut with, 9);
         assert_eq!(with.load_end(), None);
@@ -212,7 +259,12 @@ mod tests {
         assert!(phases.undecided(clock.now()).is_none() && phases.load_end().is_none());
         assert_eq!(phases.next_at(), Some(planned - 2 * END_LEAD));
         assert_eq!(tick(&clock, &mut phases, 9), []);
-        assert_eq!(phases.undecided(clock.now()).map(|ending| (ending.steps_ended, ending.planned)), Some((planned - seconds(5), planned)));
+        assert_eq!(
+            phases
+                .undecided(clock.now())
+                .map(|ending| (ending.steps_ended, ending.planned)),
+            Some((planned - seconds(5), planned))
+        );
         phases.extend(clock.now());
         assert_eq!(phases.next_at(), Some(clock.now() + RECHECK_INTERVAL));
         phases.release(clock.now());
@@ -223,7 +275,10 @@ mod tests {
     #[test]
     fn the_drain_is_bounded() {
         let (clock, mut phases) = phases(0, 1, 0, false);
-        assert_eq!(tick(&clock, &mut phases, 30), [(1, Phase::Recovery), (1, Phase::Drain), (16, Phase::End)]);
+        assert_eq!(
+            tick(&clock, &mut phases, 30),
+            [(1, Phase::Recovery), (1, Phase::Drain), (16, Phase::End)]
+        );
     }
 
     #[test]
@@ -241,7 +296,11 @@ mod tests {
             let (clock, mut phases) = phases(5, 10, 30, true);
             tick(&clock, &mut phases, second);
             assert_eq!(phases.phase(), phase);
-            assert_eq!(phases.on(PhaseInput::Stop, clock.now()), Some(Phase::End), "{phase:?}");
+            assert_eq!(
+                phases.on(PhaseInput::Stop, clock.now()),
+                Some(Phase::End),
+                "{phase:?}"
+            );
         }
     }
 

@@ -26,22 +26,40 @@ const NETWORK_THREADS: u16 = 3;
 const MARKER_TIMEOUT: Duration = Duration::from_secs(2);
 const LOG_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Saves the logs once they contain every completed request, and returns whether that happened in time.
+/// Saves the logs once they contain every completed request, and returns whether that happened in
+/// time.
 ///
-/// A network thread logs a request after it has responded, but before it handles the next one. Connections are assigned to the threads
-/// in turn, so one marker request per thread, each on a new connection, is logged after everything that the run sent.
+/// A network thread logs a request after it has responded, but before it handles the next one.
+/// Connections are assigned to the threads in turn, so one marker request per thread, each on a new
+/// connection, is logged after everything that the run sent.
 pub(super) async fn collect(
     cluster: &dyn Deployment,
     spec: &ClusterConfig,
     folder: &Path,
     clock: &Clock,
 ) -> Result<(SavedLogs, bool), ClusterError> {
-    let threads = spec.config.get("num.network.threads").and_then(|count| count.parse().ok()).unwrap_or(NETWORK_THREADS);
-    let targets = cluster.nodes().iter().flat_map(|node| (0..threads).map(move |thread| (node, format!("{MARKER}{thread}"))));
+    let threads = spec
+        .config
+        .get("num.network.threads")
+        .and_then(|count| count.parse().ok())
+        .unwrap_or(NETWORK_THREADS);
+    let targets = cluster
+        .nodes()
+        .iter()
+        .flat_map(|node| (0..threads).map(move |thread| (node, format!("{MARKER}{thread}"))));
     let requests = targets.map(async |(node, client)| {
-        let admin = Admin::new(Vec::new(), cluster.access().clients.named(&client), clock.clone()).with_call_timeout(MARKER_TIMEOUT);
+        let admin = Admin::new(
+            Vec::new(),
+            cluster.access().clients.named(&client),
+            clock.clone(),
+        )
+        .with_call_timeout(MARKER_TIMEOUT);
         // A broker that is down has nothing more to log.
-        admin.metadata_of(node.client_listener.as_ref()?, Some(&[])).await.ok().map(|_| (node.id, client))
+        admin
+            .metadata_of(node.client_listener.as_ref()?, Some(&[]))
+            .await
+            .ok()
+            .map(|_| (node.id, client))
     });
     let markers: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
     let deadline = clock.now() + LOG_TIMEOUT;
@@ -57,28 +75,47 @@ pub(super) async fn collect(
 
 /// A log without request counts will never show a marker, and is not waited for.
 fn lacks_marker(log: &SavedLog, markers: &[(BrokerId, String)]) -> bool {
-    let Some(counts) = log.requests.as_ref().filter(|counts| !counts.is_empty()) else { return false };
-    markers.iter().any(|(node, client)| *node == log.node && !counts.contains_key(&(client.clone(), "METADATA".to_owned())))
+    let Some(counts) = log.requests.as_ref().filter(|counts| !counts.is_empty()) else {
+        return false;
+    };
+    markers.iter().any(|(node, client)| {
+        *node == log.node && !counts.contains_key(&(client.clone(), "METADATA".to_owned()))
+    })
 }
 
-/// Writes the table. Returns `Ok(false)` without writing if any node's requests cannot be counted, because the totals would be too low.
+/// Writes the table. Returns `Ok(false)` without writing if any node's requests cannot be counted,
+/// because the totals would be too low.
 pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError> {
-    let Some(counts) = logs.iter().map(|log| Some((log.node, log.requests.as_ref()?))).collect::<Option<Vec<_>>>() else {
+    let Some(counts) = logs
+        .iter()
+        .map(|log| Some((log.node, log.requests.as_ref()?)))
+        .collect::<Option<Vec<_>>>()
+    else {
         return Ok(false);
     };
     // The readiness check always sends requests, so empty counts mean that request logging was off.
     if counts.iter().all(|(_, requests)| requests.is_empty()) {
         return Ok(false);
     }
-    let csv_error = |source| RecordError::Csv { path: path.to_path_buf(), source };
+    let csv_error = |source| RecordError::Csv {
+        path: path.to_path_buf(),
+        source,
+    };
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(COLUMNS).map_err(csv_error)?;
     for (node, requests) in counts {
-        for ((client, request), count) in requests.iter().filter(|((client, _), _)| !client.starts_with(MARKER)) {
-            table.write_record([&node.to_string(), client, request, &count.to_string()]).map_err(csv_error)?;
+        for ((client, request), count) in requests
+            .iter()
+            .filter(|((client, _), _)| !client.starts_with(MARKER))
+        {
+            table
+                .write_record([&node.to_string(), client, request, &count.to_string()])
+                .map_err(csv_error)?;
         }
     }
-    let content = table.into_inner().map_err(|error| RecordError::io("write", path)(error.into_error()))?;
+    let content = table
+        .into_inner()
+        .map_err(|error| RecordError::io("write", path)(error.into_error()))?;
     replace(path, &content)?;
     Ok(true)
 }
@@ -89,7 +126,12 @@ mod tests {
     use crate::cluster::RequestCounts;
 
     fn log(node: i32, requests: Option<RequestCounts>) -> SavedLog {
-        SavedLog { node: BrokerId(node), path: format!("broker-{node}.log").into(), bytes_cut: 0, requests }
+        SavedLog {
+            node: BrokerId(node),
+            path: format!("broker-{node}.log").into(),
+            bytes_cut: 0,
+            requests,
+        }
     }
 
     fn metadata(client: &str) -> ((String, String), u64) {
@@ -98,9 +140,23 @@ mod tests {
 
     #[test]
     fn a_log_is_incomplete_until_it_has_every_marker_of_its_broker() {
-        let markers = [(1, "m0"), (1, "m1"), (2, "m2")].map(|(node, client)| (BrokerId(node), client.to_owned()));
-        let lacks = |clients: &[&str]| lacks_marker(&log(1, Some(clients.iter().copied().map(metadata).collect())), &markers);
-        assert_eq!([lacks(&["a-0"]), lacks(&["m1"]), lacks(&["m0", "m1"]), lacks(&[])], [true, true, false, false]);
+        let markers = [(1, "m0"), (1, "m1"), (2, "m2")]
+            .map(|(node, client)| (BrokerId(node), client.to_owned()));
+        let lacks = |clients: &[&str]| {
+            lacks_marker(
+                &log(1, Some(clients.iter().copied().map(metadata).collect())),
+                &markers,
+            )
+        };
+        assert_eq!(
+            [
+                lacks(&["a-0"]),
+                lacks(&["m1"]),
+                lacks(&["m0", "m1"]),
+                lacks(&[])
+            ],
+            [true, true, false, false]
+        );
     }
 
     #[test]
@@ -111,7 +167,16 @@ mod tests {
         assert!(!write(&path, &[log(1, counts()), log(2, None)]).unwrap());
         assert!(!write(&path, &[log(1, Some(RequestCounts::new()))]).unwrap());
         assert!(!path.exists());
-        assert!(write(&path, &[log(1, counts()), log(2, Some(RequestCounts::new()))]).unwrap());
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "node,client,request,count\n1,a-0,METADATA,3\n");
+        assert!(
+            write(
+                &path,
+                &[log(1, counts()), log(2, Some(RequestCounts::new()))]
+            )
+            .unwrap()
+        );
+        assert_eq!(
+            std::fs::read_to_string(&path).unwrap(),
+            "node,client,request,count\n1,a-0,METADATA,3\n"
+        );
     }
 }

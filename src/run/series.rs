@@ -1,4 +1,5 @@
-//! What the runs of a suite, a capacity search, a benchmark, a hunt or a comparison share: the cluster, the stop and the teardown.
+//! What the runs of a suite, a capacity search, a benchmark, a hunt or a comparison share: the
+//! cluster, the stop and the teardown.
 //!
 //! Each of those decides only which run comes next.
 
@@ -38,7 +39,13 @@ struct Resources {
 
 impl Series<'_> {
     pub(crate) fn new(screen: Screen, clock: &Clock, stop: Stop) -> Self {
-        Self { runtime: runtime::DEFAULT, screen, clock: clock.clone(), stop, resources: Mutex::default() }
+        Self {
+            runtime: runtime::DEFAULT,
+            screen,
+            clock: clock.clone(),
+            stop,
+            resources: Mutex::default(),
+        }
     }
 
     /// A series that SIGINT, SIGTERM and SIGHUP stop.
@@ -49,7 +56,9 @@ impl Series<'_> {
     }
 
     pub(crate) fn is_interrupted(&self) -> bool {
-        self.stop.cause().is_some_and(|cause| cause.signal().is_some())
+        self.stop
+            .cause()
+            .is_some_and(|cause| cause.signal().is_some())
     }
 
     /// Whether another run may start.
@@ -57,8 +66,12 @@ impl Series<'_> {
         self.stop.cause().is_none() && self.resources().left_behind.is_empty()
     }
 
-    /// Awaits the runs, and then removes the shared cluster. The first error is returned, and every other is printed.
-    pub(super) async fn execute<E: From<ClusterError>>(&self, runs: impl Future<Output = Result<(), E>>) -> Result<(), E> {
+    /// Awaits the runs, and then removes the shared cluster. The first error is returned, and every
+    /// other is printed.
+    pub(super) async fn execute<E: From<ClusterError>>(
+        &self,
+        runs: impl Future<Output = Result<(), E>>,
+    ) -> Result<(), E> {
         self.stop.catch_panics();
         let mut outcome = runs.await;
         let removed = self.remove_cluster().await;
@@ -73,14 +86,31 @@ impl Series<'_> {
         outcome
     }
 
-    pub(super) async fn run(&self, options: &RunOptions<'_>, screen: &Screen) -> Result<Ended, RunError> {
-        self.track(run_with(self.runtime, options, screen, &self.clock, &self.stop)).await
+    pub(super) async fn run(
+        &self,
+        options: &RunOptions<'_>,
+        screen: &Screen,
+    ) -> Result<Ended, RunError> {
+        self.track(run_with(
+            self.runtime,
+            options,
+            screen,
+            &self.clock,
+            &self.stop,
+        ))
+        .await
     }
 
-    /// Awaits a run. If it leaves something behind, no other run starts, and the series ends with that error.
-    pub(super) async fn track(&self, run: impl Future<Output = Result<Ended, RunError>>) -> Result<Ended, RunError> {
+    /// Awaits a run. If it leaves something behind, no other run starts, and the series ends with
+    /// that error.
+    pub(super) async fn track(
+        &self,
+        run: impl Future<Output = Result<Ended, RunError>>,
+    ) -> Result<Ended, RunError> {
         let mut ended = Box::pin(run).await?;
-        self.resources().left_behind.extend(ended.left_behind.take());
+        self.resources()
+            .left_behind
+            .extend(ended.left_behind.take());
         Ok(ended)
     }
 
@@ -89,7 +119,11 @@ impl Series<'_> {
     }
 
     /// The shared cluster, which is started if necessary. `None` if a stop was requested meanwhile.
-    pub(super) async fn start_cluster(&self, plan: &Scenario, folder: &Path) -> Result<Option<Arc<dyn Deployment>>, RunError> {
+    pub(super) async fn start_cluster(
+        &self,
+        plan: &Scenario,
+        folder: &Path,
+    ) -> Result<Option<Arc<dyn Deployment>>, RunError> {
         if let Some(cluster) = self.cluster() {
             return Ok(Some(cluster));
         }
@@ -106,7 +140,13 @@ impl Series<'_> {
             started = self.runtime.start(&plan.cluster, &id, &options) => started,
         };
         if started.is_err() && are_logs_new && logs.exists() {
-            self.screen.note(Tone::Warning, &format!("the cluster did not start; the broker logs are in {}", logs.display()));
+            self.screen.note(
+                Tone::Warning,
+                &format!(
+                    "the cluster did not start; the broker logs are in {}",
+                    logs.display()
+                ),
+            );
         }
         self.resources().cluster = Some(started?);
         Ok(self.cluster())
@@ -114,8 +154,14 @@ impl Series<'_> {
 
     /// Deletes the topics of one run from the shared cluster.
     pub(super) async fn delete_topics(&self, namespace: &str) -> Result<(), RunError> {
-        let Some(cluster) = self.cluster() else { return Ok(()) };
-        let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
+        let Some(cluster) = self.cluster() else {
+            return Ok(());
+        };
+        let admin = Admin::new(
+            cluster::bootstrap(cluster.nodes()),
+            cluster.access().clients.named("chaos-admin"),
+            self.clock.clone(),
+        );
         topics::delete_all(&admin, cluster.nodes(), namespace).await
     }
 
@@ -127,7 +173,9 @@ impl Series<'_> {
     }
 
     async fn remove_cluster(&self) -> Result<(), ClusterError> {
-        let Some(cluster) = self.resources().cluster.take() else { return Ok(()) };
+        let Some(cluster) = self.resources().cluster.take() else {
+            return Ok(());
+        };
         self.screen.stage("removing the cluster");
         cluster.teardown().await
     }

@@ -15,18 +15,27 @@ use crate::record::load_test::LoadEvent;
 use crate::record::run::{EXISTING_CLUSTER, OPT_LEVEL, low_opt_level};
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
-pub(super) fn workloads<'a>(plan: &'a Scenario, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
+pub(super) fn workloads<'a>(
+    plan: &'a Scenario,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
     let mut workloads = Vec::new();
     for workload in workload::of(plan) {
         let workload = workload?;
         warnings.extend(workload.check()?);
         workloads.push(workload);
     }
-    warnings.extend(scope::watched(plan).1.into_iter().chain(scope::traced(plan).1));
+    warnings.extend(
+        scope::watched(plan)
+            .1
+            .into_iter()
+            .chain(scope::traced(plan).1),
+    );
     Ok(workloads)
 }
 
-/// The warnings of a run of this plan: properties without effect in an engine, and topics beyond those that are probed.
+/// The warnings of a run of this plan: properties without effect in an engine, and topics beyond
+/// those that are probed.
 pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
     let mut messages = Vec::new();
     workloads(plan, &mut messages)?;
@@ -49,7 +58,9 @@ pub(super) fn event(
         plan_sha256: plan.source.sha256.clone(),
         plan_path: plan.source.path.clone(),
         seed: plan.seed,
-        steady_at: jiff::Timestamp::try_from(steady_at).unwrap_or_default().to_string(),
+        steady_at: jiff::Timestamp::try_from(steady_at)
+            .unwrap_or_default()
+            .to_string(),
         versions: versions(plan, cluster),
         machine: machine::machine(),
         phases_us: [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(micros),
@@ -67,16 +78,32 @@ pub(super) fn event(
 
 /// The events that follow the first one: what the run is judged by.
 pub(super) fn criteria(plan: &Scenario) -> impl Iterator<Item = Event> {
-    let jobs = plan.apps.iter().filter(|app| app.is_job).map(|app| app.name.clone()).collect();
-    let criteria = Criteria { is_strict: plan.is_strict, jobs, is_built_in_code: false };
+    let jobs = plan
+        .apps
+        .iter()
+        .filter(|app| app.is_job)
+        .map(|app| app.name.clone())
+        .collect();
+    let criteria = Criteria {
+        is_strict: plan.is_strict,
+        jobs,
+        is_built_in_code: false,
+    };
     let load_test = plan.is_load_test().then(|| LoadEvent::Started.into_event());
-    std::iter::once(RunEvent::Criteria(criteria).into_event()).chain(plan.expectations.iter().map(expected)).chain(load_test)
+    std::iter::once(RunEvent::Criteria(criteria).into_event())
+        .chain(plan.expectations.iter().map(expected))
+        .chain(load_test)
 }
 
 fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
-    let (key, value) =
-        plan.existing.as_ref().map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id.clone()));
-    let mut versions = BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), (key.to_owned(), value)]);
+    let (key, value) = plan.existing.as_ref().map_or_else(
+        || ("kafka", plan.cluster.kafka.clone()),
+        |of| (EXISTING_CLUSTER, of.cluster_id.clone()),
+    );
+    let mut versions = BTreeMap::from([
+        ("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+        (key.to_owned(), value),
+    ]);
     versions.extend(cluster.into_iter().flat_map(Deployment::versions));
     versions.extend(low_opt_level().map(|level| (OPT_LEVEL.to_owned(), level.to_owned())));
     versions.extend(machine::kernel().map(|kernel| ("kernel".to_owned(), kernel)));
@@ -93,9 +120,17 @@ mod tests {
 
     #[test]
     fn the_stored_plan_text_has_no_secrets() {
-        let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' = 'made-up' }";
+        let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' \
+                    = 'made-up' }";
         let plan = crate::plan::read("p.toml", text).unwrap().plan;
-        let run = event(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
+        let run = event(
+            &plan,
+            &[],
+            &RunId::new("run-1").unwrap(),
+            None,
+            &[],
+            SystemTime::UNIX_EPOCH,
+        );
         assert_eq!(run.plan_text, text.replace("made-up", "*******"));
     }
 
@@ -114,7 +149,14 @@ mod tests {
             record = { template = '{"token":"made-up","id":"{id}"}', key = "secret={counter}", headers = { token = "made-up" } }
         "#;
         let plan = crate::plan::read("p.toml", text).unwrap().plan;
-        let run = event(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
+        let run = event(
+            &plan,
+            &[],
+            &RunId::new("run-1").unwrap(),
+            None,
+            &[],
+            SystemTime::UNIX_EPOCH,
+        );
         assert!(!run.plan_text.contains("made-up"));
         crate::plan::read("p.toml", &run.plan_text).unwrap();
     }

@@ -24,14 +24,25 @@ pub(super) struct StepRecorder {
 
 impl StepRecorder {
     pub(super) fn new(sink: EventSink, nudge: Option<StepNudge>) -> Self {
-        Self { sink, nudge, open: Mutex::default() }
+        Self {
+            sink,
+            nudge,
+            open: Mutex::default(),
+        }
     }
 
     pub(super) fn cancel_open(&self, now: Moment) {
         let open = std::mem::take(&mut *self.open());
         for step in open {
             let detail = "the run ended first".to_owned();
-            self.sink.emit(now, Event::StepFinished { step, outcome: StepOutcome::Cancelled, detail });
+            self.sink.emit(
+                now,
+                Event::StepFinished {
+                    step,
+                    outcome: StepOutcome::Cancelled,
+                    detail,
+                },
+            );
         }
     }
 
@@ -49,13 +60,19 @@ impl StepObserver for StepRecorder {
         {
             item.step_fired();
         }
-        let was_controller = nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
+        let was_controller = nodes
+            .iter()
+            .map(|node| node.was_controller)
+            .reduce(|any, one| any.zip(one).map(|(a, b)| a || b))
+            .flatten();
         let request = Event::StepRequested {
             step: step.number,
             parent: step.scope.parent,
             round: step.scope.round,
             action: operation.kind.name.to_owned(),
-            target: format!("{} {}", operation.target, operation.details).trim().to_owned(),
+            target: format!("{} {}", operation.target, operation.details)
+                .trim()
+                .to_owned(),
             nodes: nodes.into_iter().map(|node| node.id).collect(),
             was_controller,
             effect,
@@ -65,12 +82,30 @@ impl StepObserver for StepRecorder {
         let mut open = self.open();
         open.insert(step.number);
         if let Some(label) = operation.label.clone() {
-            self.sink.emit(at, RunEvent::Label { step: step.number, label }.into_event());
+            self.sink.emit(
+                at,
+                RunEvent::Label {
+                    step: step.number,
+                    label,
+                }
+                .into_event(),
+            );
         }
         if operation.may_change_nothing {
-            self.sink.emit(at, RunEvent::MayChangeNothing { step: step.number }.into_event());
+            self.sink.emit(
+                at,
+                RunEvent::MayChangeNothing { step: step.number }.into_event(),
+            );
         }
-        self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_event());
+        self.sink.emit(
+            at,
+            RunEvent::Step {
+                step: step.number,
+                effect,
+                subject: operation.subject.clone(),
+            }
+            .into_event(),
+        );
         self.sink.emit(at, request);
     }
 
@@ -86,7 +121,14 @@ impl StepObserver for StepRecorder {
     }
 
     fn removed_data(&self, node: BrokerId, is_whole_disk: bool, at: Moment) {
-        self.sink.emit(at, RunEvent::DataRemoved { node, is_whole_disk }.into_event());
+        self.sink.emit(
+            at,
+            RunEvent::DataRemoved {
+                node,
+                is_whole_disk,
+            }
+            .into_event(),
+        );
     }
 
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
@@ -100,10 +142,24 @@ impl StepObserver for StepRecorder {
         if outcome == StepOutcome::NotObserved
             && let Ok(pressure) = CpuPressure::from_file("/proc/pressure/cpu")
         {
-            self.sink.emit(at, RunEvent::CpuPressure { step, percent: pressure.some.avg10 as u32 }.into_event());
+            self.sink.emit(
+                at,
+                RunEvent::CpuPressure {
+                    step,
+                    percent: pressure.some.avg10 as u32,
+                }
+                .into_event(),
+            );
         }
         self.open().remove(&step);
-        self.sink.emit(at, Event::StepFinished { step, outcome, detail });
+        self.sink.emit(
+            at,
+            Event::StepFinished {
+                step,
+                outcome,
+                detail,
+            },
+        );
     }
 }
 
@@ -120,15 +176,28 @@ mod tests {
     use crate::step::process::take_down;
 
     fn stop_of(target: &Target, number: u32) -> NumberedStep {
-        let operation = take_down(target, Down::Stop { grace: Duration::from_secs(30) });
-        NumberedStep { number: StepNumber(number), scope: Scope::default(), operation }
+        let operation = take_down(
+            target,
+            Down::Stop {
+                grace: Duration::from_secs(30),
+            },
+        );
+        NumberedStep {
+            number: StepNumber(number),
+            scope: Scope::default(),
+            operation,
+        }
     }
 
     #[test]
     fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
         let (sink, mut source) = channel::channel(Moment(1_000_000), 0, 16);
         let events = StepRecorder::new(sink, None);
-        let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
+        let node = ResolvedNode {
+            id: BrokerId(2),
+            was_controller: Some(true),
+            led: None,
+        };
         let at = Moment(1_500_000);
         events.requested(&stop_of(&Target::Controller, 1), vec![node], at);
         events.requested(&stop_of(&Target::Node(BrokerId(3)), 2), vec![], at);
@@ -136,16 +205,35 @@ mod tests {
         events.cancel_open(Moment(3_000_000));
         events.cancel_open(Moment(3_000_000));
         let events: Vec<_> = std::iter::from_fn(|| source.try_next()).collect();
-        let declared = RunEvent::Step { step: StepNumber(1), effect: Effect::Fault(NodeEffect::Exited), subject: Subject::Cluster };
+        let declared = RunEvent::Step {
+            step: StepNumber(1),
+            effect: Effect::Fault(NodeEffect::Exited),
+            subject: Subject::Cluster,
+        };
         assert_eq!(events[0].event, declared.into_event());
-        assert_eq!(events.iter().map(|event| event.time_us / 1_000).collect::<Vec<_>>(), [500, 500, 500, 500, 500, 2_000]);
+        assert_eq!(
+            events
+                .iter()
+                .map(|event| event.time_us / 1_000)
+                .collect::<Vec<_>>(),
+            [500, 500, 500, 500, 500, 2_000]
+        );
         let mut ledger = StepLedger::default();
         for event in &events {
             ledger.fold(event);
         }
         let first = ledger.get(StepNumber(1)).unwrap();
-        assert_eq!((first.action.as_str(), first.target.as_str()), ("stop", "controller (grace 30s)"));
-        assert_eq!((&first.nodes[..], first.was_controller), (&[BrokerId(2)][..], Some(true)));
-        assert_eq!(ledger.steps().map(|step| step.outcome).collect::<Vec<_>>(), [Some(StepOutcome::NoOp), Some(StepOutcome::Cancelled)]);
+        assert_eq!(
+            (first.action.as_str(), first.target.as_str()),
+            ("stop", "controller (grace 30s)")
+        );
+        assert_eq!(
+            (&first.nodes[..], first.was_controller),
+            (&[BrokerId(2)][..], Some(true))
+        );
+        assert_eq!(
+            ledger.steps().map(|step| step.outcome).collect::<Vec<_>>(),
+            [Some(StepOutcome::NoOp), Some(StepOutcome::Cancelled)]
+        );
     }
 }

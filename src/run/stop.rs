@@ -1,6 +1,7 @@
 //! Ends a run early, on a signal or a panic anywhere in the process.
 //!
-//! The first request starts an orderly shutdown. A second one hurries it: the remaining waits are cut short.
+//! The first request starts an orderly shutdown. A second one hurries it: the remaining waits are
+//! cut short.
 
 use std::io::{self, IsTerminal};
 use std::panic::PanicHookInfo;
@@ -18,8 +19,9 @@ use crate::record::course::EndCause;
 use crate::ui::Screen;
 use crate::ui::printer::{self, Kind};
 
-const CTRL_Z_NOTICE: &str = "Ctrl-Z is ignored, because it would leave this run's faults in force. The run goes on; \
-                             Ctrl-C undoes them and ends it, after `fg` if the shell is back";
+const CTRL_Z_NOTICE: &str = "Ctrl-Z is ignored, because it would leave this run's faults in \
+                             force. The run goes on; Ctrl-C undoes them and ends it, after `fg` \
+                             if the shell is back";
 
 /// Why a run ends early.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
@@ -63,13 +65,18 @@ struct StopState {
 impl Stop {
     /// Requests a stop. The first cause is kept; any further request hurries the shutdown.
     pub fn request(&self, cause: StopCause) {
-        let end = if cause.signal().is_some() { EndCause::Signal } else { EndCause::Error };
+        let end = if cause.signal().is_some() {
+            EndCause::Signal
+        } else {
+            EndCause::Error
+        };
         if !self.stop(cause, end) {
             self.0.hurry.cancel();
         }
     }
 
-    /// Requests a stop for a guard, and returns whether it is the first. It never hurries, because several guards can react to one event.
+    /// Requests a stop for a guard, and returns whether it is the first. It never hurries, because
+    /// several guards can react to one event.
     pub(super) fn abort(&self, cause: EndCause, reason: String) -> bool {
         self.stop(StopCause::Results(reason), cause)
     }
@@ -88,7 +95,10 @@ impl Stop {
 
     /// The cause in its recorded form, with its description.
     pub(super) fn end_cause(&self) -> Option<(EndCause, String)> {
-        self.0.cause.get().map(|(cause, end)| (*end, cause.to_string()))
+        self.0
+            .cause
+            .get()
+            .map(|(cause, end)| (*end, cause.to_string()))
     }
 
     /// Resolves once a stop is requested.
@@ -107,7 +117,8 @@ impl Stop {
         self.0.hurry.is_cancelled()
     }
 
-    /// Resolves with the next signal, which then does not stop the run. Dropping the future restores the normal handling.
+    /// Resolves with the next signal, which then does not stop the run. Dropping the future
+    /// restores the normal handling.
     pub(super) async fn next_signal(&self) -> Option<&'static str> {
         let (waiter, signalled) = oneshot::channel();
         *self.0.waiter.lock() = Some(waiter);
@@ -121,13 +132,21 @@ impl Stop {
         }
     }
 
-    /// Turns SIGINT, SIGTERM and SIGHUP into stop requests for the rest of the process. SIGHUP stays ignored under `nohup`.
+    /// Turns SIGINT, SIGTERM and SIGHUP into stop requests for the rest of the process. SIGHUP
+    /// stays ignored under `nohup`.
     ///
     /// # Errors
     /// When the handlers cannot be installed.
     pub(crate) fn listen_to_signals(&self) -> io::Result<()> {
-        let kinds = [(SignalKind::interrupt(), "SIGINT"), (SignalKind::terminate(), "SIGTERM"), (SignalKind::hangup(), "SIGHUP")];
-        for (kind, name) in kinds.into_iter().filter(|(kind, _)| *kind != SignalKind::hangup() || !is_ignored(*kind)) {
+        let kinds = [
+            (SignalKind::interrupt(), "SIGINT"),
+            (SignalKind::terminate(), "SIGTERM"),
+            (SignalKind::hangup(), "SIGHUP"),
+        ];
+        for (kind, name) in kinds
+            .into_iter()
+            .filter(|(kind, _)| *kind != SignalKind::hangup() || !is_ignored(*kind))
+        {
             let mut signals = signal(kind)?;
             let stop = self.clone();
             tokio::spawn(async move {
@@ -139,8 +158,8 @@ impl Stop {
         Ok(())
     }
 
-    /// Turns every panic in the process into a stop request, so that a run never continues without one of its tasks. The previous hook is
-    /// still called. Idempotent.
+    /// Turns every panic in the process into a stop request, so that a run never continues without
+    /// one of its tasks. The previous hook is still called. Idempotent.
     pub(crate) fn catch_panics(&self) {
         if self.0.has_panic_hook.set(()).is_err() {
             return;
@@ -153,41 +172,68 @@ impl Stop {
         }));
     }
 
-    /// A handle that installs no panic hook. The hook is process-wide, so the owner of several runs installs it.
+    /// A handle that installs no panic hook. The hook is process-wide, so the owner of several runs
+    /// installs it.
     pub(super) fn without_panic_hook() -> Self {
-        Self(Arc::new(StopState { has_panic_hook: ().into(), ..StopState::default() }))
+        Self(Arc::new(StopState {
+            has_panic_hook: ().into(),
+            ..StopState::default()
+        }))
     }
 
     fn panicked(&self, info: &PanicHookInfo<'_>) {
         let payload = info.payload();
-        let message = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+        let message = payload
+            .downcast_ref::<&str>()
+            .copied()
+            .or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         let message = message.unwrap_or("panic without a message");
-        let location_text = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
+        let location_text = info
+            .location()
+            .map(|location| format!(" ({}:{})", location.file(), location.line()))
+            .unwrap_or_default();
         // A panic never hurries, so that it cannot cut an orderly shutdown short.
-        if self.0.cause.set((StopCause::Panic(format!("{message}{location_text}")), EndCause::Error)).is_ok() {
+        if self
+            .0
+            .cause
+            .set((
+                StopCause::Panic(format!("{message}{location_text}")),
+                EndCause::Error,
+            ))
+            .is_ok()
+        {
             self.0.stop.cancel();
         }
     }
 }
 
 fn is_ignored(kind: SignalKind) -> bool {
-    Status::from_file("/proc/self/status").is_ok_and(|status| status.sigign & (1 << (kind.as_raw_value() - 1)) != 0)
+    Status::from_file("/proc/self/status")
+        .is_ok_and(|status| status.sigign & (1 << (kind.as_raw_value() - 1)) != 0)
 }
 
-/// A suspended process could neither undo its faults nor watch the cluster. Ctrl-Z is ignored for the rest of the process, and the screen
-/// says so until the result is dropped.
+/// A suspended process could neither undo its faults nor watch the cluster. Ctrl-Z is ignored for
+/// the rest of the process, and the screen says so until the result is dropped.
 pub(super) fn ignore_ctrl_z(screen: &Screen) -> Option<AbortOnDropHandle<()>> {
     let signals = signal(SignalKind::from_raw(rustix::process::Signal::TSTP.as_raw()));
-    let mut signals = signals.inspect_err(|error| screen.error(&format!("Ctrl-Z would leave the faults in force: {error}"))).ok()?;
+    let mut signals = signals
+        .inspect_err(|error| {
+            screen.error(&format!("Ctrl-Z would leave the faults in force: {error}"))
+        })
+        .ok()?;
     let screen = screen.clone();
     Some(AbortOnDropHandle::new(tokio::spawn(async move {
         while signals.recv().await.is_some() {
             screen.error(CTRL_Z_NOTICE);
-            // In a pipeline, Ctrl-Z has suspended the reader of standard error, and the shell calls the whole job stopped.
+            // In a pipeline, Ctrl-Z has suspended the reader of standard error, and the shell calls
+            // the whole job stopped.
             if !io::stderr().is_terminal()
                 && let Some(terminal) = printer::terminal()
             {
-                terminal.print(Kind::Message, format!("\nchaos: {CTRL_Z_NOTICE}\n").as_bytes());
+                terminal.print(
+                    Kind::Message,
+                    format!("\nchaos: {CTRL_Z_NOTICE}\n").as_bytes(),
+                );
             }
         }
     })))
@@ -212,9 +258,15 @@ mod tests {
     #[tokio::test]
     async fn a_signal_that_is_waited_for_does_not_stop_the_run_but_the_next_does() {
         let stop = Stop::default();
-        assert_eq!(tokio::join!(biased; stop.next_signal(), async { stop.signal("SIGINT") }).0, Some("SIGINT"));
+        assert_eq!(
+            tokio::join!(biased; stop.next_signal(), async { stop.signal("SIGINT") }).0,
+            Some("SIGINT")
+        );
         assert_eq!(stop.cause(), None);
-        assert_eq!(futures_util::FutureExt::now_or_never(stop.next_signal()), None);
+        assert_eq!(
+            futures_util::FutureExt::now_or_never(stop.next_signal()),
+            None
+        );
         stop.signal("SIGINT");
         assert_eq!(stop.cause(), Some(&StopCause::Signal("SIGINT")));
     }
@@ -225,9 +277,16 @@ mod tests {
         std::panic::set_hook(Box::new(|_| {}));
         let stop = Stop::default();
         stop.catch_panics();
-        std::thread::spawn(|| panic!("the task is gone")).join().unwrap_err();
+        std::thread::spawn(|| panic!("the task is gone"))
+            .join()
+            .unwrap_err();
         std::panic::set_hook(before);
-        let Some(StopCause::Panic(text)) = stop.cause() else { panic!("{:?}", stop.cause()) };
-        assert!(text.starts_with("the task is gone (src/run/stop.rs:"), "{text}");
+        let Some(StopCause::Panic(text)) = stop.cause() else {
+            panic!("{:?}", stop.cause())
+        };
+        assert!(
+            text.starts_with("the task is gone (src/run/stop.rs:"),
+            "{text}"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Ends the load when an `[[abort-if]]` holds, or its work is done.
 //!
-//! It has a thread and a copy of the events to itself, so that neither the result files nor the analysis of incidents can delay it.
+//! It has a thread and a copy of the events to itself, so that neither the result files nor the
+//! analysis of incidents can delay it.
 
 use std::thread;
 use std::time::Duration;
@@ -45,21 +46,32 @@ impl Conditions {
             Event::EventsLost { count } => self.lost_events += count,
             _ => {}
         }
-        for detected in self.detector.as_mut().map(|detector| detector.fold(timed)).unwrap_or_default() {
+        for detected in self
+            .detector
+            .as_mut()
+            .map(|detector| detector.fold(timed))
+            .unwrap_or_default()
+        {
             self.fold(&detected);
         }
     }
 
     fn abort_reason(&self) -> Option<(EndCause, String)> {
-        let is_checked = self.phase.is_some_and(|phase| (Phase::Steady..=Phase::Recovery).contains(&phase));
+        let is_checked = self
+            .phase
+            .is_some_and(|phase| (Phase::Steady..=Phase::Recovery).contains(&phase));
         if self.abort_if.is_empty() || !is_checked {
             return None;
         }
-        if let Some(reason) = self.analysis.abort_reason(&self.abort_if, self.live.groups()) {
+        if let Some(reason) = self
+            .analysis
+            .abort_reason(&self.abort_if, self.live.groups())
+        {
             return Some((EndCause::AbortIf, reason));
         }
         if self.lost_events > 0 {
-            let reason = "[[abort-if]] cannot be checked, because events came faster than they were read; use fewer clients or partitions";
+            let reason = "[[abort-if]] cannot be checked, because events came faster than they \
+                          were read; use fewer clients or partitions";
             return Some((EndCause::Error, reason.to_owned()));
         }
         None
@@ -67,13 +79,19 @@ impl Conditions {
 }
 
 fn ends_with_its_work(plan: &Scenario) -> bool {
-    let has_backlog = plan.consumers.iter().any(|consumer| consumer.backlog_records.is_some());
-    let has_records = plan.producers.iter().all(|group| group.profile.records.is_some());
+    let has_backlog = plan
+        .consumers
+        .iter()
+        .any(|consumer| consumer.backlog_records.is_some());
+    let has_records = plan
+        .producers
+        .iter()
+        .all(|group| group.profile.records.is_some());
     plan.is_load_test() && plan.steps.is_empty() && (has_backlog || has_records)
 }
 
-/// Makes `events` send a copy to a new thread, if the plan has such a condition. That cancels `completed` when the work is done, and ends
-/// when the result is dropped.
+/// Makes `events` send a copy to a new thread, if the plan has such a condition. That cancels
+/// `completed` when the work is done, and ends when the result is dropped.
 pub(super) fn start(
     plan: &Scenario,
     events: &mut EventSink,
@@ -85,13 +103,21 @@ pub(super) fn start(
     if plan.abort_if.is_empty() && !ends_with_its_work(plan) {
         return Ok(ended.drop_guard());
     }
-    let conditions =
-        Conditions { abort_if: plan.abort_if.clone(), detector: plan.watch.map(|_| Detector::default()), ..Conditions::default() };
+    let conditions = Conditions {
+        abort_if: plan.abort_if.clone(),
+        detector: plan.watch.map(|_| Detector::default()),
+        ..Conditions::default()
+    };
     let source = events.add_reader(CAPACITY);
     let until = ended.clone();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .build()
+        .map_err(RunError::Thread)?;
     let work = move || {
-        let reason = runtime.block_on(until.run_until_cancelled(check(conditions, source, &completed))).flatten();
+        let reason = runtime
+            .block_on(until.run_until_cancelled(check(conditions, source, &completed)))
+            .flatten();
         if let Some((cause, reason)) = reason
             && !until.is_cancelled()
             && stop.abort(cause, reason.clone())
@@ -99,12 +125,19 @@ pub(super) fn start(
             screen.note(Tone::Bad, &reason);
         }
     };
-    thread::Builder::new().name("chaos-abort-if".to_owned()).spawn(work).map_err(RunError::Thread)?;
+    thread::Builder::new()
+        .name("chaos-abort-if".to_owned())
+        .spawn(work)
+        .map_err(RunError::Thread)?;
     Ok(ended.drop_guard())
 }
 
 /// Returns why the run must stop. `None`: there are no more events.
-async fn check(mut conditions: Conditions, mut source: EventSource, completed: &CancellationToken) -> Option<(EndCause, String)> {
+async fn check(
+    mut conditions: Conditions,
+    mut source: EventSource,
+    completed: &CancellationToken,
+) -> Option<(EndCause, String)> {
     let mut completion = interval(COMPLETION_INTERVAL);
     let mut abort = interval(ABORT_INTERVAL);
     completion.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -137,13 +170,16 @@ mod tests {
     use crate::ui::Style;
 
     fn plan() -> Scenario {
-        let text = "name = 'p'\nproducers = []\nabort-if = [{ metric = 'records.ok', is = '> 250' }]";
+        let text =
+            "name = 'p'\nproducers = []\nabort-if = [{ metric = 'records.ok', is = '> 250' }]";
         crate::plan::read("p.toml", text).unwrap().plan
     }
 
     /// 100 records in each second.
     fn load(seconds: i64) -> Vec<TimedEvent> {
-        Sample::new(&[("steady", 1)]).load("steady", 0, seconds).events
+        Sample::new(&[("steady", 1)])
+            .load("steady", 0, seconds)
+            .events
     }
 
     #[tokio::test]
@@ -151,24 +187,62 @@ mod tests {
         let (mut events, _unread) = channel(Moment(0), 0, 1);
         let stop = Stop::default();
         let screen = Screen::new(Style::Quiet, false, Clock::real());
-        let _checking = start(&plan(), &mut events, CancellationToken::new(), stop.clone(), screen).unwrap();
+        let _checking = start(
+            &plan(),
+            &mut events,
+            CancellationToken::new(),
+            stop.clone(),
+            screen,
+        )
+        .unwrap();
         for timed in load(3) {
             events.emit_us(timed.time_us, timed.event);
         }
         stop.requested().await;
-        assert_eq!(stop.end_cause(), Some((EndCause::AbortIf, "aborted by abort-if records.ok > 250; it was 300".to_owned())));
+        assert_eq!(
+            stop.end_cause(),
+            Some((
+                EndCause::AbortIf,
+                "aborted by abort-if records.ok > 250; it was 300".to_owned()
+            ))
+        );
     }
 
     #[test]
     fn conditions_count_only_under_load_and_lost_events_stop_the_run() {
         for (seconds, last, expected) in [
-            (2, Event::PhaseStarted { phase: Phase::Recovery }, None),
-            (3, Event::PhaseStarted { phase: Phase::Recovery }, Some(EndCause::AbortIf)),
-            (3, Event::PhaseStarted { phase: Phase::Drain }, None),
+            (
+                2,
+                Event::PhaseStarted {
+                    phase: Phase::Recovery,
+                },
+                None,
+            ),
+            (
+                3,
+                Event::PhaseStarted {
+                    phase: Phase::Recovery,
+                },
+                Some(EndCause::AbortIf),
+            ),
+            (
+                3,
+                Event::PhaseStarted {
+                    phase: Phase::Drain,
+                },
+                None,
+            ),
             (2, Event::EventsLost { count: 1 }, Some(EndCause::Error)),
         ] {
-            let mut conditions = Conditions { abort_if: plan().abort_if, ..Conditions::default() };
-            for timed in load(seconds).into_iter().chain([TimedEvent { time_us: 3_000_000, worker: 0, event: last }]) {
+            let mut conditions = Conditions {
+                abort_if: plan().abort_if,
+                ..Conditions::default()
+            };
+            for timed in load(seconds).into_iter().chain([TimedEvent {
+                time_us: 3_000_000,
+                worker: 0,
+                event: last,
+            }]) {
                 conditions.fold(&timed);
             }
             assert_eq!(conditions.abort_reason().map(|(cause, _)| cause), expected);

@@ -19,8 +19,13 @@ pub(crate) async fn run_suite(
             if !series.may_continue() {
                 break;
             }
-            series.screen.note(Tone::Plain, &format!("run {number} of {repeat}"));
-            let mut options = RunOptions { out: Some(folder.join(Run::folder(number))), ..first.clone() };
+            series
+                .screen
+                .note(Tone::Plain, &format!("run {number} of {repeat}"));
+            let mut options = RunOptions {
+                out: Some(folder.join(Run::folder(number))),
+                ..first.clone()
+            };
             options.plan.seed += u64::from(number - 1);
             let ended = series.run(&options, &series.screen).await?;
             runs.push(match ended.interrupted {

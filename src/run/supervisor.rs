@@ -1,5 +1,5 @@
-//! Reacts to a run's events: an application that dies at start-up, the changes that a watch detects, and the
-//! measured time of a benchmark's run. Driven by `intake`.
+//! Reacts to a run's events: an application that dies at start-up, the changes that a watch
+//! detects, and the measured time of a benchmark's run. Driven by `intake`.
 
 use std::sync::Arc;
 
@@ -26,13 +26,17 @@ impl Supervisor {
         Self {
             detector: scenario.watch.map(|_| Detector::default()),
             failed_start: None,
-            bench: handover.and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))),
+            bench: handover
+                .and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))),
         }
     }
 
     /// The token that ends the load early.
     pub(super) fn end(&self) -> CancellationToken {
-        self.bench.as_ref().map(|(_, handover)| handover.end.clone()).unwrap_or_default()
+        self.bench
+            .as_ref()
+            .map(|(_, handover)| handover.end.clone())
+            .unwrap_or_default()
     }
 
     /// An event that must be recorded before this one.
@@ -48,7 +52,11 @@ impl Supervisor {
         Some(TimedEvent {
             time_us: timed.time_us,
             worker: 0,
-            event: LoadEvent::Window { from: window.start, until: window.end }.into_event(),
+            event: LoadEvent::Window {
+                from: window.start,
+                until: window.end,
+            }
+            .into_event(),
         })
     }
 
@@ -58,9 +66,14 @@ impl Supervisor {
             && exit.is_crash()
             && timed.time_us <= 0
         {
-            self.failed_start.get_or_insert_with(|| format!("`{}/{}` failed at start-up", event.app, exit.instance));
+            self.failed_start.get_or_insert_with(|| {
+                format!("`{}/{}` failed at start-up", event.app, exit.instance)
+            });
         }
-        self.detector.as_mut().map(|detector| detector.fold(timed)).unwrap_or_default()
+        self.detector
+            .as_mut()
+            .map(|detector| detector.fold(timed))
+            .unwrap_or_default()
     }
 
     /// Why the run must stop, if an application has died at start-up.

@@ -1,9 +1,11 @@
-//! Creates the plan's topics, and waits until every broker knows them before the first record is due.
+//! Creates the plan's topics, and waits until every broker knows them before the first record is
+//! due.
 //!
-//! A successful CreateTopics response comes only from the controller. A broker that lags behind still responds with "unknown topic", which
-//! would look like an unplanned fault. A broker also lists a topic before it has created its replicas. Up to Kafka 4.4, a leader that
-//! rejects a partition's first batch for that reason and then accepts the second never accepts the first (KAFKA-15591). So each leader is
-//! also queried for its end offsets.
+//! A successful CreateTopics response comes only from the controller. A broker that lags behind
+//! still responds with "unknown topic", which would look like an unplanned fault. A broker also
+//! lists a topic before it has created its replicas. Up to Kafka 4.4, a leader that rejects a
+//! partition's first batch for that reason and then accepts the second never accepts the first
+//! (KAFKA-15591). So each leader is also queried for its end offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +20,9 @@ use crate::digits::listed;
 use crate::fault::operation;
 use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement};
+use crate::kafka::admin::{
+    Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement,
+};
 use crate::model::TopicSpec;
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::{Scenario, canary};
@@ -40,33 +44,58 @@ pub(super) struct Created {
     pub(super) warnings: Vec<String>,
 }
 
-/// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them. `survey` is
-/// that of an existing cluster.
+/// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs,
+/// and the leaders serve them. `survey` is that of an existing cluster.
 ///
 /// # Errors
 /// If Kafka rejects a topic, or the brokers do not agree in time.
-pub(super) async fn create(admin: &Admin, nodes: &[Node], plan: &Scenario, survey: Option<&Survey>) -> Result<Created, RunError> {
+pub(super) async fn create(
+    admin: &Admin,
+    nodes: &[Node],
+    plan: &Scenario,
+    survey: Option<&Survey>,
+) -> Result<Created, RunError> {
     if plan.topics.is_empty() {
         return Ok(Created::default());
     }
     let new = new_topics(plan, survey);
     let listeners = listeners(nodes);
     if let Err(error) = admin.create_topics(&new).await {
-        let replication_factor = canary_factor(plan, rejection(admin, &new, listeners.len(), error).await)?;
-        let placement = Placement::Counted { partitions: plan.topics[0].partitions, replication_factor };
-        admin.create_topics(&[NewTopic { placement, ..new[0].clone() }]).await.map_err(TopicsError::from)?;
+        let replication_factor =
+            canary_factor(plan, rejection(admin, &new, listeners.len(), error).await)?;
+        let placement = Placement::Counted {
+            partitions: plan.topics[0].partitions,
+            replication_factor,
+        };
+        admin
+            .create_topics(&[NewTopic {
+                placement,
+                ..new[0].clone()
+            }])
+            .await
+            .map_err(TopicsError::from)?;
     }
     let absent = survey.map(Survey::absent_brokers).unwrap_or_default();
     until_served(admin, &listeners, &plan.topics, &absent).await?;
-    let Some(survey) = survey else { return Ok(Created::default()) };
+    let Some(survey) = survey else {
+        return Ok(Created::default());
+    };
 
     let names = Vec::from_iter(new.iter().map(|topic| topic.name.clone()));
-    let view = admin.metadata(Some(&names)).await.map_err(TopicsError::from)?;
+    let view = admin
+        .metadata(Some(&names))
+        .await
+        .map_err(TopicsError::from)?;
     let partitions = || view.topics.iter().flat_map(|topic| &topic.partitions);
     // Such a broker would copy the whole load when it returns, and nothing watches its disk.
-    let used = Vec::from_iter(absent.into_iter().filter(|broker| partitions().any(|partition| partition.replicas.contains(broker))));
+    let used = Vec::from_iter(
+        absent
+            .into_iter()
+            .filter(|broker| partitions().any(|partition| partition.replicas.contains(broker))),
+    );
     if !used.is_empty() {
-        let consequence = "the plan's topics cannot be used: the controller placed replicas there, and follows no assignment";
+        let consequence = "the plan's topics cannot be used: the controller placed replicas \
+                           there, and follows no assignment";
         return Err(survey.refused_without(&used, consequence).into());
     }
     let mut warnings = Vec::new();
@@ -74,20 +103,34 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], plan: &Scenario, surve
     idle.retain(|broker| partitions().all(|partition| partition.leader != Some(*broker)));
     if plan.watch.is_some() && !idle.is_empty() && partitions().count() >= survey.brokers.len() {
         let noun = if idle.len() == 1 { "broker" } else { "brokers" };
-        warnings.push(format!("the watch writes nothing to {noun} {}, because the cluster chose other leaders", listed(&idle)));
+        warnings.push(format!(
+            "the watch writes nothing to {noun} {}, because the cluster chose other leaders",
+            listed(&idle)
+        ));
     }
-    Ok(Created { unapplied: step::unapplied(admin, &view, &new).await, warnings })
+    Ok(Created {
+        unapplied: step::unapplied(admin, &view, &new).await,
+        warnings,
+    })
 }
 
-/// Where the plan leaves the placement open, a watch needs a leader on every broker. And to use every rack, the controller would also
-/// choose a broker that is fenced.
+/// Where the plan leaves the placement open, a watch needs a leader on every broker. And to use
+/// every rack, the controller would also choose a broker that is fenced.
 fn new_topics(plan: &Scenario, survey: Option<&Survey>) -> Vec<NewTopic> {
     let mut topics: Vec<NewTopic> = plan.topics.iter().map(new_topic).collect();
-    let Some(survey) = survey.filter(|survey| plan.watch.is_some() || survey.has_absent_brokers()) else { return topics };
+    let Some(survey) = survey.filter(|survey| plan.watch.is_some() || survey.has_absent_brokers())
+    else {
+        return topics;
+    };
     let mut placed = 0;
     for topic in &mut topics {
-        if let Placement::Counted { partitions, replication_factor } = topic.placement {
-            topic.placement = Placement::spread(&survey.brokers, placed, partitions, replication_factor);
+        if let Placement::Counted {
+            partitions,
+            replication_factor,
+        } = topic.placement
+        {
+            topic.placement =
+                Placement::spread(&survey.brokers, placed, partitions, replication_factor);
             placed += partitions as usize;
         }
     }
@@ -101,57 +144,110 @@ async fn until_served(
     absent: &[BrokerId],
 ) -> Result<(), RunError> {
     let names = Vec::from_iter(topics.iter().map(|topic| topic.name.clone()));
-    let partitions = topics.iter().map(|topic| topic.partitions).fold(0, u32::saturating_add);
-    until_none(partitions, async || match in_views(admin, listeners, &names, |view| missing(topics, view, absent)).await {
-        None => unserved(admin, listeners, topics).await,
-        missing => missing,
+    let partitions = topics
+        .iter()
+        .map(|topic| topic.partitions)
+        .fold(0, u32::saturating_add);
+    until_none(partitions, async || {
+        match in_views(admin, listeners, &names, |view| {
+            missing(topics, view, absent)
+        })
+        .await
+        {
+            None => unserved(admin, listeners, topics).await,
+            missing => missing,
+        }
     })
     .await
 }
 
-/// Asks the controller whether it would create the plan's topics, and those of its steps. Returns warnings.
-pub(super) async fn validate(admin: &Admin, plan: &Scenario, survey: &Survey, run: &RunId) -> Result<Vec<String>, RunError> {
+/// Asks the controller whether it would create the plan's topics, and those of its steps. Returns
+/// warnings.
+pub(super) async fn validate(
+    admin: &Admin,
+    plan: &Scenario,
+    survey: &Survey,
+    run: &RunId,
+) -> Result<Vec<String>, RunError> {
     let mut topics = new_topics(plan, Some(survey));
-    topics.extend(operation::flatten(&plan.steps).into_iter().filter_map(|step| step.operation.new_topic.as_ref()).map(new_topic));
+    topics.extend(
+        operation::flatten(&plan.steps)
+            .into_iter()
+            .filter_map(|step| step.operation.new_topic.as_ref())
+            .map(new_topic),
+    );
     let mut rejects_assignments = false;
     for topic in &topics {
         if let Placement::Preferred(replicas) = &topic.placement
             && survey.has_absent_brokers()
             && !rejects_assignments
         {
-            let assigned = NewTopic { placement: Placement::Assigned(replicas.clone()), ..topic.clone() };
-            match survey.validated.validate(admin, run.as_str(), &assigned).await {
+            let assigned = NewTopic {
+                placement: Placement::Assigned(replicas.clone()),
+                ..topic.clone()
+            };
+            match survey
+                .validated
+                .validate(admin, run.as_str(), &assigned)
+                .await
+            {
                 Ok(()) => continue,
-                Err(error) if error.code().is_some_and(rejects_placement) => rejects_assignments = true,
+                Err(error) if error.code().is_some_and(rejects_placement) => {
+                    rejects_assignments = true
+                }
                 Err(error) => return Err(TopicsError::from(error).into()),
             }
         }
         if let Err(error) = survey.validated.validate(admin, run.as_str(), topic).await {
-            canary_factor(plan, rejection(admin, std::slice::from_ref(topic), survey.brokers.len(), error).await)?;
+            canary_factor(
+                plan,
+                rejection(
+                    admin,
+                    std::slice::from_ref(topic),
+                    survey.brokers.len(),
+                    error,
+                )
+                .await,
+            )?;
         }
     }
     if !rejects_assignments {
         return Ok(Vec::new());
     }
     let absent = listed(&survey.absent_brokers());
-    Ok(vec![format!("the cluster accepts no assignment, and the run is refused if the controller places a replica on broker {absent}")])
+    Ok(vec![format!(
+        "the cluster accepts no assignment, and the run is refused if the controller places a \
+         replica on broker {absent}"
+    )])
 }
 
 /// Finds out whether the replicas of the first rejected topic are to blame.
-async fn rejection(admin: &Admin, topics: &[NewTopic], brokers: usize, source: AdminError) -> TopicsError {
+async fn rejection(
+    admin: &Admin,
+    topics: &[NewTopic],
+    brokers: usize,
+    source: AdminError,
+) -> TopicsError {
     let mut accepted_factor = None;
     let mut is_assigned = false;
     if let AdminError::Topics { failed } = &source
-        && let Some(failure) = failed.iter().find(|failure| rejects_placement(failure.code))
+        && let Some(failure) = failed
+            .iter()
+            .find(|failure| rejects_placement(failure.code))
         && let Some(topic) = topics.iter().find(|topic| topic.name == failure.topic)
     {
         accepted_factor = admin.accepted_replication(topic, brokers).await;
         is_assigned = matches!(topic.placement, Placement::Assigned(_));
     }
-    TopicsError { source, accepted_factor, is_assigned }
+    TopicsError {
+        source,
+        accepted_factor,
+        is_assigned,
+    }
 }
 
-/// The user cannot change the plan of `chaos watch`, so its topic takes the replication factor that the cluster accepts.
+/// The user cannot change the plan of `chaos watch`, so its topic takes the replication factor that
+/// the cluster accepts.
 fn canary_factor(plan: &Scenario, rejection: TopicsError) -> Result<u16, TopicsError> {
     match rejection.accepted_factor {
         Some(factor) if canary::is_its_plan(plan) => Ok(factor),
@@ -159,15 +255,27 @@ fn canary_factor(plan: &Scenario, rejection: TopicsError) -> Result<u16, TopicsE
     }
 }
 
-/// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers create them.
+/// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers
+/// create them.
 pub(super) async fn require_existing(admin: &Admin, plan: &Scenario) -> Result<(), RunError> {
     if plan.existing_topics.is_empty() {
         return Ok(());
     }
     let names = Vec::from_iter(plan.existing_topics.iter().cloned());
-    let view = admin.metadata(Some(&names)).await.map_err(TopicsError::from)?;
-    let Some(name) = names.iter().find(|name| view.topic(name).is_none_or(|topic| topic.error.is_some())) else { return Ok(()) };
-    let reason = format!("the cluster has no topic `{name}` that this client may describe; check its name and the ACLs");
+    let view = admin
+        .metadata(Some(&names))
+        .await
+        .map_err(TopicsError::from)?;
+    let Some(name) = names
+        .iter()
+        .find(|name| view.topic(name).is_none_or(|topic| topic.error.is_some()))
+    else {
+        return Ok(());
+    };
+    let reason = format!(
+        "the cluster has no topic `{name}` that this client may describe; check its name and the \
+         ACLs"
+    );
     Err(ClusterError::misuse(reason).into())
 }
 
@@ -175,11 +283,20 @@ pub(super) async fn require_existing(admin: &Admin, plan: &Scenario) -> Result<(
 ///
 /// # Errors
 /// A topic could not be deleted, or a broker still shows it.
-pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Result<(), RunError> {
+pub(super) async fn delete_leftovers(
+    admin: &Admin,
+    nodes: &[Node],
+    plan: &Scenario,
+) -> Result<(), RunError> {
     let mut names: Vec<TopicName> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
     names.extend(created_by(&plan.steps));
     // Brokers auto-create the topics that producers request, if the plan allows it.
-    names.extend(plan.producers.iter().flat_map(|group| &group.topics).cloned());
+    names.extend(
+        plan.producers
+            .iter()
+            .flat_map(|group| &group.topics)
+            .cloned(),
+    );
     names.sort();
     names.dedup();
     let view = admin.metadata(None).await.map_err(TopicsError::from)?;
@@ -191,9 +308,16 @@ pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scena
 ///
 /// # Errors
 /// As [`delete_leftovers`].
-pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> Result<(), RunError> {
+pub(super) async fn delete_all(
+    admin: &Admin,
+    nodes: &[Node],
+    prefix: &str,
+) -> Result<(), RunError> {
     let view = admin.metadata(None).await.map_err(TopicsError::from)?;
-    let own = view.topics.into_iter().filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix));
+    let own = view
+        .topics
+        .into_iter()
+        .filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix));
     delete(admin, nodes, &Vec::from_iter(own.map(|topic| topic.name))).await
 }
 
@@ -201,30 +325,49 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     if names.is_empty() {
         return Ok(());
     }
-    admin.delete_topics(names).await.map_err(TopicsError::from)?;
+    admin
+        .delete_topics(names)
+        .await
+        .map_err(TopicsError::from)?;
     let left = |view: &ClusterView| {
         let left = view.topics.iter().find(|topic| topic.error.is_none())?;
         Some(format!("{} still exists", left.name))
     };
     let listeners = listeners(nodes);
-    until_none(names.len() as u32, async || in_views(admin, &listeners, names, left).await).await
+    until_none(names.len() as u32, async || {
+        in_views(admin, &listeners, names, left).await
+    })
+    .await
 }
 
 fn created_by(steps: &[Timed]) -> Vec<TopicName> {
     let created = |step: &Timed| match &step.operation.subject {
-        Subject::Topic { name, change: TopicChange::Create } => Some(name.clone()),
+        Subject::Topic {
+            name,
+            change: TopicChange::Create,
+        } => Some(name.clone()),
         _ => None,
     };
-    operation::flatten(steps).into_iter().filter_map(created).collect()
+    operation::flatten(steps)
+        .into_iter()
+        .filter_map(created)
+        .collect()
 }
 
 /// The client listeners of the brokers that the cluster starts with.
 pub(super) fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
-    nodes.iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect()
+    nodes
+        .iter()
+        .filter(|node| !node.joins_later)
+        .filter_map(|node| Some((node.id, node.client_listener.as_ref()?)))
+        .collect()
 }
 
 /// Polls until `problem` returns `None`.
-async fn until_none(partitions: u32, problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
+async fn until_none(
+    partitions: u32,
+    problem: impl AsyncFn() -> Option<String>,
+) -> Result<(), RunError> {
     let within = PROPAGATION_TIMEOUT + TIMEOUT_PER_PARTITION * partitions;
     let mut last = "no broker has responded".to_owned();
     let polls = async {
@@ -233,7 +376,12 @@ async fn until_none(partitions: u32, problem: impl AsyncFn() -> Option<String>) 
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    tokio::time::timeout(within, polls).await.map_err(|_| RunError::TopicsNotAgreed { within, problem: last })
+    tokio::time::timeout(within, polls)
+        .await
+        .map_err(|_| RunError::TopicsNotAgreed {
+            within,
+            problem: last,
+        })
 }
 
 /// Requests metadata from each broker separately, and returns the first problem.
@@ -243,37 +391,86 @@ async fn in_views(
     names: &[TopicName],
     problem: impl Fn(&ClusterView) -> Option<String>,
 ) -> Option<String> {
-    let responses = join_all(listeners.iter().map(|(_, listener)| admin.metadata_of(listener, Some(names)))).await;
-    listeners.iter().zip(responses).find_map(|((broker, _), response)| match response {
-        Ok(view) => problem(&view).map(|what| format!("broker {broker}: {what}")),
-        Err(error) => Some(format!("broker {broker}: {error}")),
-    })
+    let responses = join_all(
+        listeners
+            .iter()
+            .map(|(_, listener)| admin.metadata_of(listener, Some(names))),
+    )
+    .await;
+    listeners
+        .iter()
+        .zip(responses)
+        .find_map(|((broker, _), response)| match response {
+            Ok(view) => problem(&view).map(|what| format!("broker {broker}: {what}")),
+            Err(error) => Some(format!("broker {broker}: {error}")),
+        })
 }
 
 /// Describes what one broker's view of the topics lacks. The `absent` brokers will not join an ISR.
 fn missing(topics: &[TopicSpec], view: &ClusterView, absent: &[BrokerId]) -> Option<String> {
-    let known = BTreeMap::of(view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (&topic.name, topic)));
+    let known = BTreeMap::of(
+        view.topics
+            .iter()
+            .filter(|topic| topic.error.is_none())
+            .map(|topic| (&topic.name, topic)),
+    );
     topics.iter().find_map(|spec| {
-        let Some(topic) = known.get(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
+        let Some(topic) = known.get(&spec.name) else {
+            return Some(format!("{} is unknown", spec.name));
+        };
         if topic.partitions.len() < spec.partitions as usize {
-            return Some(format!("{} has {} of {} partitions", spec.name, topic.partitions.len(), spec.partitions));
+            return Some(format!(
+                "{} has {} of {} partitions",
+                spec.name,
+                topic.partitions.len(),
+                spec.partitions
+            ));
         }
-        let mut not_full = topic.partitions.iter().filter(|partition| !partition.is_full());
-        let partition = not_full.find(|partition| partition.replicas.iter().all(|replica| !absent.contains(replica)))?;
-        Some(format!("{}/{} is under-replicated", spec.name, partition.partition))
+        let mut not_full = topic
+            .partitions
+            .iter()
+            .filter(|partition| !partition.is_full());
+        let partition = not_full.find(|partition| {
+            partition
+                .replicas
+                .iter()
+                .all(|replica| !absent.contains(replica))
+        })?;
+        Some(format!(
+            "{}/{} is under-replicated",
+            spec.name, partition.partition
+        ))
     })
 }
 
 /// Describes the first partition that no broker serves as leader.
-async fn unserved(admin: &Admin, listeners: &[(BrokerId, &HostPort)], topics: &[TopicSpec]) -> Option<String> {
+async fn unserved(
+    admin: &Admin,
+    listeners: &[(BrokerId, &HostPort)],
+    topics: &[TopicSpec],
+) -> Option<String> {
     let partitions = topics.iter().flat_map(|spec| {
-        (0..spec.partitions).map(|index| TopicPartition { topic: spec.name.clone(), partition: PartitionIndex(index.cast_signed()) })
+        (0..spec.partitions).map(|index| TopicPartition {
+            topic: spec.name.clone(),
+            partition: PartitionIndex(index.cast_signed()),
+        })
     });
     let requested: Vec<_> = partitions.map(|partition| (partition, None)).collect();
-    let responses = join_all(listeners.iter().map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &requested))).await;
+    let responses = join_all(
+        listeners
+            .iter()
+            .map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &requested)),
+    )
+    .await;
     // The partitions of a broker that does not respond count as unserved.
-    let served: BTreeSet<TopicPartition> = responses.into_iter().flatten().flat_map(BTreeMap::into_keys).collect_tree();
-    let unserved = requested.iter().find(|(partition, _)| !served.contains(partition));
+    let served: BTreeSet<TopicPartition> = responses
+        .into_iter()
+        .flatten()
+        .flat_map(BTreeMap::into_keys)
+        .collect_tree();
+    let unserved = requested
+        .iter()
+        .find(|(partition, _)| !served.contains(partition));
     unserved.map(|(partition, _)| format!("{partition} has no available leader"))
 }
 
@@ -290,19 +487,34 @@ mod tests {
     use crate::step::{create_topic, repeat};
 
     fn spec(partitions: u32) -> TopicSpec {
-        TopicSpec { name: "orders".into(), partitions, replication: Replication::Factor(2), config: BTreeMap::new() }
+        TopicSpec {
+            name: "orders".into(),
+            partitions,
+            replication: Replication::Factor(2),
+            config: BTreeMap::new(),
+        }
     }
 
     fn view(isrs: &[&[i32]]) -> ClusterView {
-        let partition = |(index, isr): (usize, &&[i32])| PartitionView::sample(index as i32, Some(0), &[1, 2], isr);
+        let partition = |(index, isr): (usize, &&[i32])| {
+            PartitionView::sample(index as i32, Some(0), &[1, 2], isr)
+        };
         let partitions = isrs.iter().enumerate().map(partition).collect();
         let topic = TopicView::orders(partitions);
-        ClusterView { cluster_id: None, controller: None, brokers: Vec::new(), topics: vec![topic] }
+        ClusterView {
+            cluster_id: None,
+            controller: None,
+            brokers: Vec::new(),
+            topics: vec![topic],
+        }
     }
 
     #[test]
     fn a_topic_is_known_with_all_partitions_and_full_isrs() {
-        let unknown = ClusterView { topics: Vec::new(), ..view(&[]) };
+        let unknown = ClusterView {
+            topics: Vec::new(),
+            ..view(&[])
+        };
         let rows = [
             (unknown, Some("orders is unknown")),
             (view(&[&[1, 2]]), Some("orders has 1 of 2 partitions")),
@@ -323,19 +535,39 @@ mod tests {
         tokio::spawn(async move {
             for index in 0..2 {
                 tokio::time::sleep(Duration::from_millis(150)).await;
-                serving.lock().unwrap().ends.insert(("orders".into(), index), (0, 0));
+                serving
+                    .lock()
+                    .unwrap()
+                    .ends
+                    .insert(("orders".into(), index), (0, 0));
             }
         });
         let admin = Admin::new(vec![broker.host_port()], "test", Clock::real());
-        let text = "name = 'p'\nproducers = []\ntopic = [{ name = 'orders', partitions = 2, replication = 2 }]";
-        create(&admin, &[node], &crate::plan::read("p.toml", text).unwrap().plan, None).await.unwrap();
+        let text = "name = 'p'\nproducers = []\ntopic = [{ name = 'orders', partitions = 2, \
+                    replication = 2 }]";
+        create(
+            &admin,
+            &[node],
+            &crate::plan::read("p.toml", text).unwrap().plan,
+            None,
+        )
+        .await
+        .unwrap();
         assert_eq!(state.lock().unwrap().ends.len(), 2, "not before");
     }
 
     #[test]
     fn topics_of_repeated_steps_are_found() {
-        let create = Timed { at: Duration::ZERO, operation: create_topic::operation(&spec(1)), line: 1 };
-        let repeat = Timed { at: Duration::ZERO, operation: repeat::operation(2, vec![create]), line: 1 };
+        let create = Timed {
+            at: Duration::ZERO,
+            operation: create_topic::operation(&spec(1)),
+            line: 1,
+        };
+        let repeat = Timed {
+            at: Duration::ZERO,
+            operation: repeat::operation(2, vec![create]),
+            line: 1,
+        };
         assert_eq!(created_by(&[repeat]), [TopicName::from("orders")]);
     }
 }

@@ -12,7 +12,13 @@ use crate::worker::Fleet;
 const CUT_SHORT_MAX: Duration = Duration::from_secs(5);
 
 /// Waits for the workers' last events and outcomes. `has_loaded`: the load has not failed.
-pub(super) async fn collect(fleet: &Fleet, ledger: &Ledger, has_loaded: bool, screen: &Screen, stop: &Stop) {
+pub(super) async fn collect(
+    fleet: &Fleet,
+    ledger: &Ledger,
+    has_loaded: bool,
+    screen: &Screen,
+    stop: &Stop,
+) {
     screen.stage("collecting the workers' results");
     let cut_short = async {
         stop.requested().await;

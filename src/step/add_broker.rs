@@ -3,18 +3,35 @@
 use super::prelude::*;
 use super::{node, process};
 
-static KEYS: Table = arguments("`add-broker`", "add-broker", "Adds a broker to the cluster.", &[], &[]);
+static KEYS: Table = arguments(
+    "`add-broker`",
+    "add-broker",
+    "Adds a broker to the cluster.",
+    &[],
+    &[],
+);
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "add-broker = {}").about("Adds a broker with the next free ID.");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::AdminChange,
+    Footprint::OWN,
+    read,
+    "add-broker = {}",
+)
+.about("Adds a broker with the next free ID.");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.layout.is_some() {
         join(1, arguments.span.clone(), scene)?;
     }
     if !scene.releases.installed.is_empty() {
-        let problem = Problem::warning(arguments.span.clone(), format!("the new broker runs {}", scene.releases.initial));
-        scene.report(problem.hint("an earlier `upgrade` does not apply to it; add the broker first"));
+        let problem = Problem::warning(
+            arguments.span.clone(),
+            format!("the new broker runs {}", scene.releases.initial),
+        );
+        scene.report(
+            problem.hint("an earlier `upgrade` does not apply to it; add the broker first"),
+        );
     }
     Some(operation())
 }
@@ -33,18 +50,38 @@ pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> O
 
 pub(crate) fn operation() -> Operation {
     let call = |node| Call::new(perform, node);
-    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(StepDuration::start())
+    Operation::new(KIND.kind(), "", Work::Join(call))
+        .needs(Capability::AddBroker)
+        .takes(StepDuration::start())
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {
-    if state == NodeState::NotStarted { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} has already joined the cluster"))) }
+    if state == NodeState::NotStarted {
+        Ok(())
+    } else {
+        Err(Outcome::NoOp(format!(
+            "node {node} has already joined the cluster"
+        )))
+    }
 }
 
 async fn perform(step: Attempt, node: BrokerId) -> Confirmed {
-    check_state(node, step.injector.call_runtime(step.cluster().state(node)).await?)?;
-    step.inject(step.injector.call_runtime(step.cluster().start(node))).await?;
+    check_state(
+        node,
+        step.injector
+            .call_runtime(step.cluster().state(node))
+            .await?,
+    )?;
+    step.inject(step.injector.call_runtime(step.cluster().start(node)))
+        .await?;
     // Metadata lists only brokers that are registered and not fenced.
-    let joined = |_: &[BrokerId], view: &ClusterView| if view.lists(node) { Ok(()) } else { Err(format!("does not list broker {node}")) };
+    let joined = |_: &[BrokerId], view: &ClusterView| {
+        if view.lists(node) {
+            Ok(())
+        } else {
+            Err(format!("does not list broker {node}"))
+        }
+    };
     let check = async |state| match state {
         NodeState::Running => step.poller.poll_metadata(Some(&[]), joined).await,
         NodeState::Exited { code } => process::exited(code),

@@ -7,22 +7,47 @@ static KEYS: Table = arguments(
     "`add-partitions`",
     "add-partitions",
     "Adds partitions to a topic.",
-    &[TOPIC, key("to", PARTITIONS, Required, "to = 6", "New total partition count.")],
+    &[
+        TOPIC,
+        key(
+            "to",
+            PARTITIONS,
+            Required,
+            "to = 6",
+            "New total partition count.",
+        ),
+    ],
     &[],
 );
 
-const FOOTPRINT: Footprint = Footprint::of(Change::NewReplicas).needs(&[(ApiKey::CreatePartitions, 0)]);
+const FOOTPRINT: Footprint =
+    Footprint::of(Change::NewReplicas).needs(&[(ApiKey::CreatePartitions, 0)]);
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, FOOTPRINT, read, "add-partitions = { topic = \"orders\", to = 6 }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::AdminChange,
+    FOOTPRINT,
+    read,
+    "add-partitions = { topic = \"orders\", to = 6 }",
+);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let to = arguments.integer("to").and_then(|to| u32::try_from(to).ok());
+    let to = arguments
+        .integer("to")
+        .and_then(|to| u32::try_from(to).ok());
     let topic = arguments.text("topic")?;
     let now = scene.topic(&topic)?;
     let to = to?;
     if let Some(now) = now.filter(|now| to <= *now) {
-        let message = format!("topic `{}` already has {now} partitions at this step, so `to` = {to} adds none", topic.value);
-        scene.error(arguments.span_of("to"), message, "`to` is the new total and must exceed the current partition count");
+        let message = format!(
+            "topic `{}` already has {now} partitions at this step, so `to` = {to} adds none",
+            topic.value
+        );
+        scene.error(
+            arguments.span_of("to"),
+            message,
+            "`to` is the new total and must exceed the current partition count",
+        );
     }
     scene.topics.grow(topic.value, to);
     Some(operation(&topic.value.into(), to))
@@ -30,11 +55,27 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub(crate) fn operation(topic: &TopicName, to: u32) -> Operation {
     let call = Call::new(perform, (topic.clone(), to));
-    let operation = Operation::admin(KIND.kind(), topic, format!(" to {to}"), call).details(format!("(to {to})"));
-    Operation { partitions: Some(to), ..operation }.about(Subject::of_topic(topic, TopicChange::Grow { from: None, to }))
+    let operation = Operation::admin(KIND.kind(), topic, format!(" to {to}"), call)
+        .details(format!("(to {to})"));
+    Operation {
+        partitions: Some(to),
+        ..operation
+    }
+    .about(Subject::of_topic(
+        topic,
+        TopicChange::Grow { from: None, to },
+    ))
 }
 
 async fn perform(step: Attempt, (topic, to): (TopicName, u32)) -> Confirmed {
-    step.change(step.injector.admin.create_partitions(&topic, to), ErrorCode::INVALID_PARTITIONS).await?;
-    step.confirm(|| step.poller.poll_topic(&topic, |view| check_created(&topic, to, view))).await
+    step.change(
+        step.injector.admin.create_partitions(&topic, to),
+        ErrorCode::INVALID_PARTITIONS,
+    )
+    .await?;
+    step.confirm(|| {
+        step.poller
+            .poll_topic(&topic, |view| check_created(&topic, to, view))
+    })
+    .await
 }

@@ -2,9 +2,21 @@
 
 use super::prelude::*;
 
-static KEYS: Table = arguments("`delete-topic`", "delete-topic", "Deletes a topic.", &[TOPIC], &[]);
+static KEYS: Table = arguments(
+    "`delete-topic`",
+    "delete-topic",
+    "Deletes a topic.",
+    &[TOPIC],
+    &[],
+);
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, Footprint::OWN, read, "delete-topic = { topic = \"orders\" }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::AdminChange,
+    Footprint::OWN,
+    read,
+    "delete-topic = { topic = \"orders\" }",
+);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;
@@ -16,12 +28,25 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub(crate) fn operation(topic: &TopicName) -> Operation {
     let call = Call::new(perform, topic.clone());
-    Operation::admin(KIND.kind(), topic, "", call).about(Subject::of_topic(topic, TopicChange::Delete))
+    Operation::admin(KIND.kind(), topic, "", call)
+        .about(Subject::of_topic(topic, TopicChange::Delete))
 }
 
 async fn perform(step: Attempt, topic: TopicName) -> Confirmed {
-    let delete = step.injector.admin.delete_topic(&topic).map_ok(|id| step.injector.record_deleted(&topic, id));
-    step.change(delete, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION).await?;
-    let is_gone = |view: &ClusterView| if view.topic(&topic).is_none() { Ok(()) } else { Err(format!("still shows topic {topic}")) };
-    step.confirm(|| step.poller.poll_topic(&topic, is_gone)).await
+    let delete = step
+        .injector
+        .admin
+        .delete_topic(&topic)
+        .map_ok(|id| step.injector.record_deleted(&topic, id));
+    step.change(delete, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+        .await?;
+    let is_gone = |view: &ClusterView| {
+        if view.topic(&topic).is_none() {
+            Ok(())
+        } else {
+            Err(format!("still shows topic {topic}"))
+        }
+    };
+    step.confirm(|| step.poller.poll_topic(&topic, is_gone))
+        .await
 }

@@ -22,7 +22,14 @@ pub(super) const fn define(
     read: Read,
     example: &'static str,
 ) -> Definition {
-    Definition { arguments, effect, footprint, read, example, about: arguments.about }
+    Definition {
+        arguments,
+        effect,
+        footprint,
+        read,
+        example,
+        about: arguments.about,
+    }
 }
 
 impl Definition {
@@ -32,11 +39,21 @@ impl Definition {
     }
 
     pub(crate) const fn kind(&self) -> StepKind {
-        StepKind { name: self.arguments.id, effect: self.effect, footprint: self.footprint }
+        StepKind {
+            name: self.arguments.id,
+            effect: self.effect,
+            footprint: self.footprint,
+        }
     }
 
     pub(super) const fn key(&self) -> Key {
-        key(self.arguments.id, Kind::Table(self.arguments), Optional, self.example, self.about)
+        key(
+            self.arguments.id,
+            Kind::Table(self.arguments),
+            Optional,
+            self.example,
+            self.about,
+        )
     }
 }
 
@@ -45,9 +62,13 @@ impl Operation {
     pub(super) fn for_a_time(self, duration: Duration, repair: Self) -> Self {
         let summary = format!("{} for {}", self.summary, show_duration(duration));
         let work = Work::temporary(self.clone(), duration, repair);
-        Self { summary, work, ..self }
-            .details(format!("(for {})", text::duration(duration)))
-            .takes(StepDuration::both(Estimate::exactly(duration)))
+        Self {
+            summary,
+            work,
+            ..self
+        }
+        .details(format!("(for {})", text::duration(duration)))
+        .takes(StepDuration::both(Estimate::exactly(duration)))
     }
 }
 
@@ -56,18 +77,29 @@ pub(super) const AT: Key = key(
     Kind::Duration,
     Required,
     "at = \"0s\"",
-    "Start time, relative to the end of `steady` or to the start of the `repeat` iteration. A running step delays the next one.",
+    "Start time, relative to the end of `steady` or to the start of the `repeat` iteration. A \
+     running step delays the next one.",
 );
 
-pub(super) const LABEL: Key = key("label", NAME, Optional, "label = \"failover\"", "Groups steps in `step_labels` of run.json.");
+pub(super) const LABEL: Key = key(
+    "label",
+    NAME,
+    Optional,
+    "label = \"failover\"",
+    "Groups steps in `step_labels` of run.json.",
+);
 
 pub(super) const IF: Key = key(
     "if",
-    Kind::Text { what: "a condition", pattern: r"^(uses-group|subscribes|uses-transactions|writes)\(.+\)$" },
+    Kind::Text {
+        what: "a condition",
+        pattern: r"^(uses-group|subscribes|uses-transactions|writes)\(.+\)$",
+    },
     Optional,
     "if = \"uses-group(service)\"",
-    "Skips the step unless the wire has shown this of an application: uses-group(APP), subscribes(APP), uses-transactions(APP) or \
-     writes(APP). With several names, separated by commas, one is enough.",
+    "Skips the step unless the wire has shown this of an application: uses-group(APP), \
+     subscribes(APP), uses-transactions(APP) or writes(APP). With several names, separated by \
+     commas, one is enough.",
 );
 
 /// Generates `KINDS` and the grammar of `[[step]]` from the list of definitions.

@@ -1,7 +1,8 @@
-//! The kinds of step. One module per kind holds its grammar, checks, description, injection, confirmation and undo.
+//! The kinds of step. One module per kind holds its grammar, checks, description, injection,
+//! confirmation and undo.
 //!
-//! `plan` reads an [`Operation`] through the kind's [`Definition`], and `fault` schedules and runs it. The table below lists the kinds.
-//! Guards know a kind only by its [`Footprint`].
+//! `plan` reads an [`Operation`] through the kind's [`Definition`], and `fault` schedules and runs
+//! it. The table below lists the kinds. Guards know a kind only by its [`Footprint`].
 
 mod acl;
 pub(crate) mod add_broker;

@@ -5,8 +5,20 @@ use super::node::{self, BROKER, NODE};
 use super::prelude::*;
 use crate::member::control::Act;
 
-static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
-static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Resumes a paused node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
+static PAUSE_KEYS: Table = arguments(
+    "`pause`",
+    "pause",
+    "Freezes a node or member.",
+    &[BROKER, NODE, MEMBER],
+    NODE_OR_MEMBER,
+);
+static UNPAUSE_KEYS: Table = arguments(
+    "`unpause`",
+    "unpause",
+    "Resumes a paused node or member.",
+    &[BROKER, NODE, MEMBER],
+    NODE_OR_MEMBER,
+);
 
 pub(super) static PAUSE: Definition = define(
     &PAUSE_KEYS,
@@ -29,14 +41,18 @@ fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     if arguments.has("member") {
         return member::read(arguments, Act::Pause, scene);
     }
-    node::read(arguments, NodeChange::Pause, scene).as_ref().map(pause)
+    node::read(arguments, NodeChange::Pause, scene)
+        .as_ref()
+        .map(pause)
 }
 
 fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("member") {
         return member::read(arguments, Act::Unpause, scene);
     }
-    node::read(arguments, NodeChange::Unpause, scene).as_ref().map(unpause)
+    node::read(arguments, NodeChange::Unpause, scene)
+        .as_ref()
+        .map(unpause)
 }
 
 pub(crate) fn pause(target: &Target) -> Operation {
@@ -51,10 +67,17 @@ pub(crate) fn unpause(target: &Target) -> Operation {
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     step.admit(node, NodeAction::Pause).await?;
-    step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
+    step.fault(step.cluster().pause(node), Duration::ZERO, undo(node))
+        .await?;
     let check = async |state| match state {
-        NodeState::Paused if step.cluster().observes_process(node) => PollResult::Met("the container is paused".to_owned()),
-        NodeState::Paused => step.poller.poll_unresponsive(node, node::UNRESPONSIVE.to_owned()).await,
+        NodeState::Paused if step.cluster().observes_process(node) => {
+            PollResult::Met("the container is paused".to_owned())
+        }
+        NodeState::Paused => {
+            step.poller
+                .poll_unresponsive(node, node::UNRESPONSIVE.to_owned())
+                .await
+        }
         _ => node::not_yet(state),
     };
     step.confirm_state(node, check).await
@@ -62,11 +85,16 @@ async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
 
 async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
     step.require(node, NodeEffect::Paused).await?;
-    step.repair(step.cluster().unpause(node), undo(node)).await?;
-    step.confirm_state(node, |state| step.poll_recovered(node, state)).await
+    step.repair(step.cluster().unpause(node), undo(node))
+        .await?;
+    step.confirm_state(node, |state| step.poll_recovered(node, state))
+        .await
 }
 
 /// The undo also runs before teardown, because a paused process does not react to `stop`.
 fn undo(node: BrokerId) -> Undo {
-    Undo::new(UndoKey::Unpause(node), move |cluster, _| cluster.unpause(node).err_into().boxed()).before_teardown()
+    Undo::new(UndoKey::Unpause(node), move |cluster, _| {
+        cluster.unpause(node).err_into().boxed()
+    })
+    .before_teardown()
 }

@@ -14,7 +14,9 @@ pub(super) use crate::cluster::runtime::Capability;
 pub(super) use crate::cluster::{Node, NodeState};
 pub(super) use crate::fault::footprint::{Change, Footprint, TOPIC_IDS};
 pub(super) use crate::fault::operation::{Call, Operation, Part, StepKind, Timed, Work};
-pub(super) use crate::fault::{Attempt, Confirmed, Injector, Outcome, PollResult, Poller, Undo, UndoKey};
+pub(super) use crate::fault::{
+    Attempt, Confirmed, Injector, Outcome, PollResult, Poller, Undo, UndoKey,
+};
 pub(super) use crate::grammar::Presence::*;
 pub(super) use crate::grammar::problem::Problem;
 pub(super) use crate::grammar::raw::{At, Fields};

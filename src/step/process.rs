@@ -7,12 +7,34 @@ use crate::cluster::Replacement;
 use crate::member::control::Act;
 
 /// Time for a controlled shutdown.
-pub(super) const GRACE: Key =
-    key("grace", Kind::Duration, Default("30s"), "grace = \"30s\"", "Time allowed for a controlled shutdown before SIGKILL.");
-static KILL_KEYS: Table = arguments("`kill`", "kill", "Sends SIGKILL to a node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
-static STOP_KEYS: Table =
-    arguments("`stop`", "stop", "Sends SIGTERM, then SIGKILL after the grace period.", &[BROKER, NODE, MEMBER, GRACE], NODE_OR_MEMBER);
-static START_KEYS: Table = arguments("`start`", "start", "Starts a node or member that is down.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
+pub(super) const GRACE: Key = key(
+    "grace",
+    Kind::Duration,
+    Default("30s"),
+    "grace = \"30s\"",
+    "Time allowed for a controlled shutdown before SIGKILL.",
+);
+static KILL_KEYS: Table = arguments(
+    "`kill`",
+    "kill",
+    "Sends SIGKILL to a node or member.",
+    &[BROKER, NODE, MEMBER],
+    NODE_OR_MEMBER,
+);
+static STOP_KEYS: Table = arguments(
+    "`stop`",
+    "stop",
+    "Sends SIGTERM, then SIGKILL after the grace period.",
+    &[BROKER, NODE, MEMBER, GRACE],
+    NODE_OR_MEMBER,
+);
+static START_KEYS: Table = arguments(
+    "`start`",
+    "start",
+    "Starts a node or member that is down.",
+    &[BROKER, NODE, MEMBER],
+    NODE_OR_MEMBER,
+);
 
 pub(super) static KILL: Definition = define(
     &KILL_KEYS,
@@ -54,9 +76,25 @@ fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation>
 }
 
 /// A pod does not stay down, so its fault is a restart.
-fn read_fault(arguments: &Fields<'_>, how: Option<Down>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let target = node::read(arguments, if scene.has_pods { NodeChange::Restart } else { NodeChange::TakeDown }, scene)?;
-    Some(if scene.has_pods { super::restart::operation(&target, how?, Duration::ZERO) } else { take_down(&target, how?) })
+fn read_fault(
+    arguments: &Fields<'_>,
+    how: Option<Down>,
+    scene: &mut Scene<'_>,
+) -> Option<Operation> {
+    let target = node::read(
+        arguments,
+        if scene.has_pods {
+            NodeChange::Restart
+        } else {
+            NodeChange::TakeDown
+        },
+        scene,
+    )?;
+    Some(if scene.has_pods {
+        super::restart::operation(&target, how?, Duration::ZERO)
+    } else {
+        take_down(&target, how?)
+    })
 }
 
 fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -65,9 +103,15 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     }
     if scene.has_pods {
         let message = "Kubernetes restarts a pod by itself, so it cannot be started later";
-        return scene.reject(arguments.span.clone(), message, "remove this step; `kill` and `stop` wait for the pod's return");
+        return scene.reject(
+            arguments.span.clone(),
+            message,
+            "remove this step; `kill` and `stop` wait for the pod's return",
+        );
     }
-    node::read(arguments, NodeChange::Start, scene).as_ref().map(start)
+    node::read(arguments, NodeChange::Start, scene)
+        .as_ref()
+        .map(start)
 }
 
 pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
@@ -75,22 +119,43 @@ pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
     let Down::Stop { grace } = how else {
         return node::each(KILL.kind(), target, "", call).needs(Capability::Restart);
     };
-    node::each(STOP.kind(), target, &format!(", grace {}", show_duration(grace)), call)
-        .needs(Capability::Restart)
-        .details(format!("(grace {})", text::duration(grace)))
-        .takes(StepDuration::both(Estimate::between(SHUTDOWN, grace)))
+    node::each(
+        STOP.kind(),
+        target,
+        &format!(", grace {}", show_duration(grace)),
+        call,
+    )
+    .needs(Capability::Restart)
+    .details(format!("(grace {})", text::duration(grace)))
+    .takes(StepDuration::both(Estimate::between(SHUTDOWN, grace)))
 }
 
 pub(crate) fn start(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node);
-    node::each(START.kind(), target, "", call).needs(Capability::Restart).takes(StepDuration::start())
+    node::each(START.kind(), target, "", call)
+        .needs(Capability::Restart)
+        .takes(StepDuration::start())
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
-    step.admit(node, if how == Down::Kill { NodeAction::Kill } else { NodeAction::Stop }).await?;
+    step.admit(
+        node,
+        if how == Down::Kill {
+            NodeAction::Kill
+        } else {
+            NodeAction::Stop
+        },
+    )
+    .await?;
     match how {
-        Down::Kill => step.fault(step.cluster().kill(node), Duration::ZERO, undo(node)).await?,
-        Down::Stop { grace } => step.fault(step.cluster().stop(node, grace), grace, undo(node)).await?,
+        Down::Kill => {
+            step.fault(step.cluster().kill(node), Duration::ZERO, undo(node))
+                .await?
+        }
+        Down::Stop { grace } => {
+            step.fault(step.cluster().stop(node, grace), grace, undo(node))
+                .await?
+        }
     }
     confirm_down(&step, node).await
 }
@@ -98,10 +163,20 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
 pub(super) async fn confirm_down(step: &Attempt, node: BrokerId) -> Confirmed {
     let check = async |state| match state {
         NodeState::Exited { .. } if !step.cluster().observes_process(node) => {
-            step.poller.poll_unresponsive(node, node::UNRESPONSIVE.to_owned()).await
+            step.poller
+                .poll_unresponsive(node, node::UNRESPONSIVE.to_owned())
+                .await
         }
-        NodeState::Exited { code } => step.poller.poll_unresponsive(node, format!("exit code {code}")).await,
-        NodeState::Absent => step.poller.poll_unresponsive(node, "the container no longer exists".to_owned()).await,
+        NodeState::Exited { code } => {
+            step.poller
+                .poll_unresponsive(node, format!("exit code {code}"))
+                .await
+        }
+        NodeState::Absent => {
+            step.poller
+                .poll_unresponsive(node, "the container no longer exists".to_owned())
+                .await
+        }
         _ => node::not_yet(state),
     };
     step.confirm_state(node, check).await
@@ -111,7 +186,8 @@ async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
     start_as(&step, node, None, async |detail| PollResult::Met(detail)).await
 }
 
-/// Starts a node that is down, or its replacement. Once it serves, `also` continues the confirmation.
+/// Starts a node that is down, or its replacement. Once it serves, `also` continues the
+/// confirmation.
 pub(super) async fn start_as<L: Future<Output = PollResult<String>>>(
     step: &Attempt,
     node: BrokerId,
@@ -138,9 +214,13 @@ pub(super) async fn start_as<L: Future<Output = PollResult<String>>>(
 
 /// Fails the confirmation, because the node exited during startup.
 pub(super) fn exited(code: i64) -> PollResult<String> {
-    PollResult::Never(format!("the process exited during startup (exit code {code})"))
+    PollResult::Never(format!(
+        "the process exited during startup (exit code {code})"
+    ))
 }
 
 pub(super) fn undo(node: BrokerId) -> Undo {
-    Undo::new(UndoKey::Start(node), move |cluster, _| cluster.start(node).err_into().boxed())
+    Undo::new(UndoKey::Start(node), move |cluster, _| {
+        cluster.start(node).err_into().boxed()
+    })
 }

@@ -11,7 +11,13 @@ static KEYS: Table = arguments(
     "repeat",
     "Repeats a sequence of steps.",
     &[
-        key("times", Kind::Integer { min: 1, max: 1000 }, Required, "times = 3", "Number of iterations."),
+        key(
+            "times",
+            Kind::Integer { min: 1, max: 1000 },
+            Required,
+            "times = 3",
+            "Number of iterations.",
+        ),
         key(
             "steps",
             Kind::Tables(&STEP),
@@ -23,22 +29,38 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition =
-    define(&KEYS, Effect::Group, Footprint::OWN, read, "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::Group,
+    Footprint::OWN,
+    read,
+    "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }",
+);
 
 /// Maximum nesting depth of `repeat`, limited because each level is checked twice.
 const REPEAT_DEPTH_MAX: usize = 3;
 
-/// Checks the body twice if it runs more than once, because the state after the first iteration may be invalid for the second.
+/// Checks the body twice if it runs more than once, because the state after the first iteration may
+/// be invalid for the second.
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.depth > REPEAT_DEPTH_MAX {
         let message = format!("`repeat` can be nested at most {REPEAT_DEPTH_MAX} levels deep");
-        return scene.reject(arguments.span.clone(), message, "multiply the outer `times` instead");
+        return scene.reject(
+            arguments.span.clone(),
+            message,
+            "multiply the outer `times` instead",
+        );
     }
-    let times = arguments.integer("times").and_then(|times| u32::try_from(times).ok());
+    let times = arguments
+        .integer("times")
+        .and_then(|times| u32::try_from(times).ok());
     let body = arguments.tables("steps");
     if body.is_empty() && arguments.has("steps") {
-        scene.error(arguments.span_of("steps"), "`steps` must not be empty", "for example `{ at = \"0s\", kill = { broker = 2 } }`");
+        scene.error(
+            arguments.span_of("steps"),
+            "`steps` must not be empty",
+            "for example `{ at = \"0s\", kill = { broker = 2 } }`",
+        );
     }
     let steps = sequence::read(&body, scene);
     if times.is_some_and(|times| times > 1) {
@@ -47,18 +69,35 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     // Brokers added in the iterations that are not checked still join the cluster.
     let more = u64::from(times?.saturating_sub(2)).saturating_mul(u64::from(joining(&steps)));
     if more > 0 && scene.layout.is_some() {
-        add_broker::join(usize::try_from(more).unwrap_or(usize::MAX), arguments.span_of("times"), scene)?;
+        add_broker::join(
+            usize::try_from(more).unwrap_or(usize::MAX),
+            arguments.span_of("times"),
+            scene,
+        )?;
     }
     Some(operation(times?, steps))
 }
 
 pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
-    let operation = Operation::new(KIND.kind(), format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
-        .details(format!("{times} times"));
+    let operation = Operation::new(
+        KIND.kind(),
+        format!("{} steps {times} times", steps.len()),
+        Work::Repeat(times, steps.clone()),
+    )
+    .details(format!("{times} times"));
     // Times are relative to the start of each iteration, so all iterations are equally long.
     let length = Arc::new(move |brokers| {
-        let StepDuration { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;
-        StepDuration { acknowledged: acknowledged.times(times), observed: acknowledged.times(times.saturating_sub(1)) + observed }
+        let StepDuration {
+            acknowledged,
+            observed,
+        } = lay_out(&steps, Estimate::default(), brokers).length;
+        StepDuration {
+            acknowledged: acknowledged.times(times),
+            observed: acknowledged.times(times.saturating_sub(1)) + observed,
+        }
     });
-    Operation { length, ..operation }
+    Operation {
+        length,
+        ..operation
+    }
 }

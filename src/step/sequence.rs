@@ -1,4 +1,5 @@
-//! `[[step]]`: reads steps in execution order, checking each against the state that the earlier ones leave.
+//! `[[step]]`: reads steps in execution order, checking each against the state that the earlier
+//! ones leave.
 
 use std::time::Duration;
 
@@ -15,22 +16,33 @@ use crate::step::KINDS;
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {
-        // A step with an invalid time keeps its position in the file, to avoid follow-on errors from a wrong order.
+        // A step with an invalid time keeps its position in the file, to avoid follow-on errors
+        // from a wrong order.
         let before = timed.last().map_or(Duration::ZERO, |(at, _)| *at);
         timed.push((step.duration("at").unwrap_or(before), step));
     }
     timed.order_by_key(|(at, _)| *at);
     scene.depth += 1;
-    let read = |(at, step)| Some(Timed { at, operation: operation(step, scene)?, line: scene.line(&step.span) });
+    let read = |(at, step)| {
+        Some(Timed {
+            at,
+            operation: operation(step, scene)?,
+            line: scene.line(&step.span),
+        })
+    };
     let steps = timed.into_iter().filter_map(read).collect();
     scene.depth -= 1;
     steps
 }
 
 fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let definition = KINDS.iter().find(|definition| step.has(definition.kind().name));
+    let definition = KINDS
+        .iter()
+        .find(|definition| step.has(definition.kind().name));
     // The grammar reports a step with several actions. The first one is still checked.
-    let Some((definition, arguments)) = definition.and_then(|definition| Some((definition, step.table(definition.kind().name)?))) else {
+    let Some((definition, arguments)) =
+        definition.and_then(|definition| Some((definition, step.table(definition.kind().name)?)))
+    else {
         scene.nodes.forget_all();
         scene.links.forget_all();
         scene.client_links.forget_all();
@@ -39,10 +51,21 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let operation = (definition.read)(&arguments, scene)?;
     if operation.needs.is_some_and(Capability::requires_kraft) {
         let name = definition.kind().name;
-        scene.require_kraft(step.key_span(name), &format!("`{name}`"), "remove the step, or use KRaft");
+        scene.require_kraft(
+            step.key_span(name),
+            &format!("`{name}`"),
+            "remove the step, or use KRaft",
+        );
     }
-    let label = step.text("label").and_then(|label| words::name(&label, "label", scene.problems)).map(str::to_owned);
-    Some(Operation { label, only_if: step.text("if").and_then(|text| usage(&text, scene)), ..operation })
+    let label = step
+        .text("label")
+        .and_then(|label| words::name(&label, "label", scene.problems))
+        .map(str::to_owned);
+    Some(Operation {
+        label,
+        only_if: step.text("if").and_then(|text| usage(&text, scene)),
+        ..operation
+    })
 }
 
 fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
@@ -52,7 +75,11 @@ fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
         scene.report(unknown.did_you_mean(text.value, Usage::forms().iter().map(String::as_str)));
         return None;
     };
-    for app in usage.apps.iter().filter(|app| !scene.members.apps.contains(*app)) {
+    for app in usage
+        .apps
+        .iter()
+        .filter(|app| !scene.members.apps.contains(*app))
+    {
         let known = scene.members.apps.iter().map(String::as_str);
         scene.report(problem(format!("unknown application `{app}`")).did_you_mean(app, known));
     }

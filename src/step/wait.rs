@@ -6,9 +6,17 @@ use crate::fault::inject::Injector;
 use crate::kafka::admin::QuorumView;
 use crate::model::units;
 
-pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };
-pub(super) const WITHIN: Key =
-    key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the condition is not met within this time.");
+pub(super) const CONDITION: Kind = Kind::Text {
+    what: "a condition or a duration in quotes",
+    pattern: CONDITION_PATTERN,
+};
+pub(super) const WITHIN: Key = key(
+    "within",
+    Kind::Duration,
+    Default("60s"),
+    "within = \"60s\"",
+    "The step fails if the condition is not met within this time.",
+);
 static KEYS: Table = arguments(
     "`wait`",
     "wait",
@@ -19,13 +27,22 @@ static KEYS: Table = arguments(
             CONDITION,
             Required,
             "for = \"isr-full\"",
-            "isr-full, caught-up, clients-recovered, apps-recovered, groups-stable, leader-of(TOPIC/PARTITION), or a duration.",
+            "isr-full, caught-up, clients-recovered, apps-recovered, groups-stable, \
+             leader-of(TOPIC/PARTITION), or a duration.",
         ),
-        key("is", NODE_ID, Optional, "is = 2", "Required leader for `leader-of`. Default: any broker."),
+        key(
+            "is",
+            NODE_ID,
+            Optional,
+            "is = 2",
+            "Required leader for `leader-of`. Default: any broker.",
+        ),
         WITHIN,
         key(
             "unmet",
-            Kind::Choice { words: &["fail", "continue"] },
+            Kind::Choice {
+                words: &["fail", "continue"],
+            },
             Default("fail"),
             "unmet = \"continue\"",
             "What the run does if `apps-recovered` is not met in time.",
@@ -34,32 +51,61 @@ static KEYS: Table = arguments(
     &[],
 );
 
-pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, Footprint::OWN, read, "wait = { for = \"isr-full\" }");
+pub(super) static KIND: Definition = define(
+    &KEYS,
+    Effect::Wait,
+    Footprint::OWN,
+    read,
+    "wait = { for = \"isr-full\" }",
+);
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 const APPS_RECOVERED: &str = "apps-recovered";
 const GROUPS_STABLE: &str = "groups-stable";
-const CONDITIONS: [&str; 6] = ["isr-full", "caught-up", CLIENTS_RECOVERED, APPS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
+const CONDITIONS: [&str; 6] = [
+    "isr-full",
+    "caught-up",
+    CLIENTS_RECOVERED,
+    APPS_RECOVERED,
+    GROUPS_STABLE,
+    "leader-of(TOPIC/PARTITION)",
+];
 
 /// The estimated duration of a wait whose cause is unknown.
 const EXPECTED: Duration = Duration::from_secs(5);
 
-/// The poll interval. It is longer than for confirming a step, because a wait may last a minute and each poll fetches all metadata from
-/// every broker.
+/// The poll interval. It is longer than for confirming a step, because a wait may last a minute and
+/// each poll fetches all metadata from every broker.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
-    let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
+    let leader = arguments.integer("is").map(|id| {
+        scene.broker(&At {
+            value: id,
+            span: arguments.span_of("is"),
+        })
+    });
     let mut until = condition("for", arguments, scene)?;
-    let reject = |key, message| arguments.has(key).then(|| scene.error(arguments.key_span(key), message, "remove this key"));
+    let reject = |key, message| {
+        arguments
+            .has(key)
+            .then(|| scene.error(arguments.key_span(key), message, "remove this key"))
+    };
     if let Condition::LeaderOf { is, .. } = &mut until {
-        *is = if let Some(leader) = leader { Some(leader?) } else { None };
+        *is = if let Some(leader) = leader {
+            Some(leader?)
+        } else {
+            None
+        };
     } else {
         reject("is", "`is` applies only to leader-of(TOPIC/PARTITION)");
     }
     if let Some(time) = until.time() {
-        reject("within", "`within` applies only to a condition, not to a duration");
+        reject(
+            "within",
+            "`within` applies only to a condition, not to a duration",
+        );
         within = Some(time);
     }
     let within = within?;
@@ -79,92 +125,173 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     let text = fields.text(key)?;
     let require = |is_present: bool, what: &str, hint: &str| {
         if !is_present {
-            scene.error(text.span.clone(), format!("`{}` requires {what}, but the plan has none", text.value), hint);
+            scene.error(
+                text.span.clone(),
+                format!("`{}` requires {what}, but the plan has none", text.value),
+                hint,
+            );
         }
     };
     match text.value {
         "isr-full" => return Some(Condition::IsrFull),
         "caught-up" => {
-            scene.require_kraft(text.span, "`caught-up`", "there is no metadata log; wait for \"isr-full\"");
+            scene.require_kraft(
+                text.span,
+                "`caught-up`",
+                "there is no metadata log; wait for \"isr-full\"",
+            );
             return Some(Condition::CaughtUp);
         }
         GROUPS_STABLE => {
-            require(!scene.members.groups.is_empty(), "a consumer group", "add `[[consumer-groups]]`, or wait for \"clients-recovered\"");
+            require(
+                !scene.members.groups.is_empty(),
+                "a consumer group",
+                "add `[[consumer-groups]]`, or wait for \"clients-recovered\"",
+            );
             return Some(Condition::GroupsStable);
         }
         APPS_RECOVERED => {
-            require(!scene.members.apps.is_empty(), "an application", "add `[[apps]]`, or wait for \"clients-recovered\"");
-            return Some(Condition::AppsRecovered(scene.members.apps.iter().cloned().collect()));
+            require(
+                !scene.members.apps.is_empty(),
+                "an application",
+                "add `[[apps]]`, or wait for \"clients-recovered\"",
+            );
+            return Some(Condition::AppsRecovered(
+                scene.members.apps.iter().cloned().collect(),
+            ));
         }
         CLIENTS_RECOVERED => {
-            require(scene.has_producers, "producers", "add `[[producers]]`, or wait for \"isr-full\"");
+            require(
+                scene.has_producers,
+                "producers",
+                "add `[[producers]]`, or wait for \"isr-full\"",
+            );
             return Some(Condition::ClientsRecovered);
         }
         _ => {}
     }
     if let Some(("leader-of", topic, partition)) = words::call(text.value) {
         let partition = targets::existing_partition(topic, partition, &text, scene)?;
-        return Some(Condition::LeaderOf { partition, is: None });
+        return Some(Condition::LeaderOf {
+            partition,
+            is: None,
+        });
     }
     if let Ok(time) = units::duration(text.value) {
         return Some(Condition::Elapsed(time));
     }
-    let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is not a condition or a duration", text.value));
+    let problem = Problem::error(
+        text.span,
+        format!(
+            "`{key}` = \"{}\" is not a condition or a duration",
+            text.value
+        ),
+    );
     scene.report(problem.did_you_mean(text.value, CONDITIONS));
     None
 }
 
 pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
-    let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.to_string()) };
+    let (word, details) = if let Some(time) = until.time() {
+        ("", text::duration(time))
+    } else {
+        ("for ", until.to_string())
+    };
     let call = Call::new(perform, (until.clone(), within));
-    Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))
-        .details(details)
-        .takes(StepDuration::both(estimate(until, EXPECTED, within)))
+    Operation::new(
+        KIND.kind(),
+        format!("{word}{}", describe(until, within)),
+        Work::Call(call),
+    )
+    .details(details)
+    .takes(StepDuration::both(estimate(until, EXPECTED, within)))
 }
 
 pub(super) fn describe(until: &Condition, within: Duration) -> String {
-    if until.time().is_some() { until.to_string() } else { format!("{until} within {}", show_duration(within)) }
+    if until.time().is_some() {
+        until.to_string()
+    } else {
+        format!("{until} within {}", show_duration(within))
+    }
 }
 
 pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) -> Estimate {
-    if let Some(time) = until.time() { Estimate::exactly(time) } else { Estimate::between(expected, within) }
+    if let Some(time) = until.time() {
+        Estimate::exactly(time)
+    } else {
+        Estimate::between(expected, within)
+    }
 }
 
 /// A wait is acknowledged and confirmed at the same moment: when its condition holds.
 async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
     step.request();
     let held = wait_for(&step, &until, within).await;
-    let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
+    let (at, detail) = held.map_err(|why| {
+        Outcome::Failed(format!(
+            "the condition was not met within {within:?}: {why}"
+        ))
+    })?;
     step.acknowledge(at).await;
     Ok((at, detail))
 }
 
-/// `apps-recovered` with `unmet = "continue"`. An application that hangs delays one such wait, not every later one.
-async fn wait_for_apps_or_continue(step: Attempt, (mut apps, within): (Vec<String>, Duration)) -> Confirmed {
+/// `apps-recovered` with `unmet = "continue"`. An application that hangs delays one such wait, not
+/// every later one.
+async fn wait_for_apps_or_continue(
+    step: Attempt,
+    (mut apps, within): (Vec<String>, Duration),
+) -> Confirmed {
     step.request();
-    let Injector { clock, ledger, hung_apps, .. } = &step.injector;
+    let Injector {
+        clock,
+        ledger,
+        hung_apps,
+        ..
+    } = &step.injector;
     let is_stalled = |app: &String| ledger.service.of(app).stalled_pairs > 0;
     hung_apps.remove_from(&mut apps, is_stalled);
-    let (at, detail) = match wait_for(&step, &Condition::AppsRecovered(apps.clone()), within).await {
+    let (at, detail) = match wait_for(&step, &Condition::AppsRecovered(apps.clone()), within).await
+    {
         Ok(met) if hung_apps.is_empty() => met,
         Ok((at, _)) => (at, "no further application is stalled".to_owned()),
         Err(why) => {
             hung_apps.add(apps.into_iter().filter(is_stalled));
-            (clock.now(), format!("continuing after {}, although {why}", show_duration(within)))
+            (
+                clock.now(),
+                format!("continuing after {}, although {why}", show_duration(within)),
+            )
         }
     };
     step.acknowledge(at).await;
     Ok((at, detail))
 }
 
-/// Waits until a condition holds, and returns the time and the evidence. On timeout, the error describes the unmet part.
-async fn wait_for(Attempt { poller, injector, .. }: &Attempt, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
+/// Waits until a condition holds, and returns the time and the evidence. On timeout, the error
+/// describes the unmet part.
+async fn wait_for(
+    Attempt {
+        poller, injector, ..
+    }: &Attempt,
+    condition: &Condition,
+    within: Duration,
+) -> Result<(Moment, String), String> {
     let since = injector.clock.now();
     match condition {
-        Condition::IsrFull => poller.until(POLL_INTERVAL, within, || poller.poll_metadata(None, isr_full)).await,
+        Condition::IsrFull => {
+            poller
+                .until(POLL_INTERVAL, within, || {
+                    poller.poll_metadata(None, isr_full)
+                })
+                .await
+        }
         Condition::LeaderOf { partition, is } => {
             let topics = [partition.topic.clone()];
-            poller.until(POLL_INTERVAL, within, || poller.poll_metadata(Some(&topics), |_, view| leads(partition, *is, view))).await
+            poller
+                .until(POLL_INTERVAL, within, || {
+                    poller.poll_metadata(Some(&topics), |_, view| leads(partition, *is, view))
+                })
+                .await
         }
         Condition::CaughtUp => poller.caught_up(within).await,
         Condition::Elapsed(span) => {
@@ -176,40 +303,65 @@ async fn wait_for(Attempt { poller, injector, .. }: &Attempt, condition: &Condit
                 injector.members.stable_since(since)?;
                 match condition {
                     Condition::GroupsStable => Ok("all groups are stable".to_owned()),
-                    Condition::AppsRecovered(apps) => injector.ledger.service.unstalled_since(since, apps),
+                    Condition::AppsRecovered(apps) => {
+                        injector.ledger.service.unstalled_since(since, apps)
+                    }
                     _ => injector.ledger.service.served_since(since),
                 }
             };
-            poller.until(POLL_INTERVAL, within, || async { check().into() }).await
+            poller
+                .until(POLL_INTERVAL, within, || async { check().into() })
+                .await
         }
     }
 }
 
 impl Poller {
-    /// Waits until every running node has fetched the metadata log up to the high watermark of the first poll. The goal is fixed because
-    /// the log grows continuously, and the nodes would never all reach a moving one.
+    /// Waits until every running node has fetched the metadata log up to the high watermark of the
+    /// first poll. The goal is fixed because the log grows continuously, and the nodes would never
+    /// all reach a moving one.
     async fn caught_up(&self, within: Duration) -> Result<(Moment, String), String> {
         let deadline = self.clock.now() + within;
-        let (polled_at, (_, quorum)) = self.until(POLL_INTERVAL, within, || self.poll_quorum().map(PollResult::from)).await?;
+        let (polled_at, (_, quorum)) = self
+            .until(POLL_INTERVAL, within, || {
+                self.poll_quorum().map(PollResult::from)
+            })
+            .await?;
         let goal = quorum.high_watermark;
         let check = || async {
-            let fetched = self.poll_quorum().await.and_then(|(running, quorum)| check_fetched(goal, &running, &quorum));
-            fetched.map(|()| format!("all running nodes have fetched the metadata log up to offset {goal}")).into()
+            let fetched = self
+                .poll_quorum()
+                .await
+                .and_then(|(running, quorum)| check_fetched(goal, &running, &quorum));
+            fetched
+                .map(|()| {
+                    format!("all running nodes have fetched the metadata log up to offset {goal}")
+                })
+                .into()
         };
-        self.until(POLL_INTERVAL, deadline.since(polled_at), check).await
+        self.until(POLL_INTERVAL, deadline.since(polled_at), check)
+            .await
     }
 
     /// Ids of all running nodes, and the quorum.
     async fn poll_quorum(&self) -> Result<(Vec<BrokerId>, QuorumView), String> {
-        let running = crate::fault::running(&*self.cluster).await.map_err(|error| error.to_string())?;
-        let brokers: Vec<_> = running.iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
-        let quorum = self.any_quorum(&brokers).await.ok_or("no running broker can reach the active controller")?;
+        let running = crate::fault::running(&*self.cluster)
+            .await
+            .map_err(|error| error.to_string())?;
+        let brokers: Vec<_> = running
+            .iter()
+            .filter_map(|node| Some((node.id, node.client_listener.as_ref()?)))
+            .collect();
+        let quorum = self
+            .any_quorum(&brokers)
+            .await
+            .ok_or("no running broker can reach the active controller")?;
         Ok((running.iter().map(|node| node.id).collect(), quorum))
     }
 }
 
-/// Checks that a broker lists every running broker, and that every replica is running and in the ISR. The ISR alone is not enough, because
-/// a killed broker stays in it until its session expires.
+/// Checks that a broker lists every running broker, and that every replica is running and in the
+/// ISR. The ISR alone is not enough, because a killed broker stays in it until its session expires.
 fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
     if let Some(missing) = running.iter().find(|id| !view.lists(**id)) {
         return Err(format!("does not list broker {missing}"));
@@ -224,21 +376,39 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
                 return Err(format!("{named} has no leader"));
             }
             if !partition.is_full() {
-                return Err(format!("{named} has ISR [{}] of [{}]", text::nodes(&partition.isr), text::nodes(&partition.replicas)));
+                return Err(format!(
+                    "{named} has ISR [{}] of [{}]",
+                    text::nodes(&partition.isr),
+                    text::nodes(&partition.replicas)
+                ));
             }
-            if let Some(down) = partition.replicas.iter().find(|replica| !running.contains(replica)) {
-                return Err(format!("{named} has a replica on broker {down}, which is not running"));
+            if let Some(down) = partition
+                .replicas
+                .iter()
+                .find(|replica| !running.contains(replica))
+            {
+                return Err(format!(
+                    "{named} has a replica on broker {down}, which is not running"
+                ));
             }
         }
     }
     Ok(())
 }
 
-fn leads(partition: &TopicPartition, is: Option<BrokerId>, view: &ClusterView) -> Result<(), String> {
-    let shown = view.partition(partition).ok_or_else(|| format!("does not show {partition}"))?;
+fn leads(
+    partition: &TopicPartition,
+    is: Option<BrokerId>,
+    view: &ClusterView,
+) -> Result<(), String> {
+    let shown = view
+        .partition(partition)
+        .ok_or_else(|| format!("does not show {partition}"))?;
     match (shown.leader, is) {
         (None, _) => Err(format!("shows no leader for {partition}")),
-        (Some(leader), Some(wanted)) if leader != wanted => Err(format!("shows broker {leader} as leader of {partition}")),
+        (Some(leader), Some(wanted)) if leader != wanted => {
+            Err(format!("shows broker {leader} as leader of {partition}"))
+        }
         (Some(_), _) => Ok(()),
     }
 }
@@ -248,8 +418,16 @@ fn check_fetched(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result
         let replica = quorum.replicas().find(|replica| replica.id == *id);
         match replica.and_then(|replica| replica.log_end_offset) {
             Some(offset) if offset >= goal => {}
-            Some(offset) => return Err(format!("node {id} has fetched the metadata log up to offset {offset} of {goal}")),
-            None => return Err(format!("the active controller reports no offset for node {id}")),
+            Some(offset) => {
+                return Err(format!(
+                    "node {id} has fetched the metadata log up to offset {offset} of {goal}"
+                ));
+            }
+            None => {
+                return Err(format!(
+                    "the active controller reports no offset for node {id}"
+                ));
+            }
         }
     }
     Ok(())
@@ -262,11 +440,22 @@ mod tests {
     use crate::kafka::admin::{BrokerView, PartitionView, ReplicaView, TopicView};
 
     fn view(listed: &[i32], isr: &[i32], is_internal: bool) -> ClusterView {
-        let broker = |id| BrokerView { id, listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
+        let broker = |id| BrokerView {
+            id,
+            listener: HostPort::new("127.0.0.1", 1),
+            rack: None,
+            is_fenced: false,
+        };
         let partition = PartitionView::sample(0, None, &[1, 2], isr);
         ClusterView {
             brokers: ids(listed).into_iter().map(broker).collect(),
-            topics: vec![TopicView { name: "orders".into(), id: None, is_internal, error: None, partitions: vec![partition] }],
+            topics: vec![TopicView {
+                name: "orders".into(),
+                id: None,
+                is_internal,
+                error: None,
+                partitions: vec![partition],
+            }],
             ..ClusterView::default()
         }
     }
@@ -275,16 +464,35 @@ mod tests {
     fn isr_full_needs_every_replica_running_and_in_sync() {
         let rows = [
             (&[1, 2][..], view(&[1, 2], &[2, 1], false), ""),
-            (&[1, 2], view(&[1, 2], &[1], false), "orders/0 has ISR [1] of [1, 2]"),
+            (
+                &[1, 2],
+                view(&[1, 2], &[1], false),
+                "orders/0 has ISR [1] of [1, 2]",
+            ),
             // Offset commits and transactions depend on internal topics.
-            (&[1, 2], view(&[1, 2], &[1], true), "orders/0 has ISR [1] of [1, 2]"),
+            (
+                &[1, 2],
+                view(&[1, 2], &[1], true),
+                "orders/0 has ISR [1] of [1, 2]",
+            ),
             (&[1, 2], view(&[1, 2], &[], false), "orders/0 has no leader"),
-            (&[1, 2], view(&[1], &[1, 2], false), "does not list broker 2"),
+            (
+                &[1, 2],
+                view(&[1], &[1, 2], false),
+                "does not list broker 2",
+            ),
             // Just after a kill, the controller has not noticed and the ISR still looks full.
-            (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which is not running"),
+            (
+                &[1],
+                view(&[1, 2], &[1, 2], false),
+                "orders/0 has a replica on broker 2, which is not running",
+            ),
         ];
         for (running, view, why) in rows {
-            assert_eq!(isr_full(&ids(running), &view).err().unwrap_or_default(), why);
+            assert_eq!(
+                isr_full(&ids(running), &view).err().unwrap_or_default(),
+                why
+            );
         }
     }
 
@@ -293,9 +501,24 @@ mod tests {
         let rows = [
             (orders(0), None, view(&[], &[2], false), ""),
             (orders(0), Some(BrokerId(2)), view(&[], &[2], false), ""),
-            (orders(0), Some(BrokerId(1)), view(&[], &[2], false), "shows broker 2 as leader of orders/0"),
-            (orders(0), None, view(&[], &[], false), "shows no leader for orders/0"),
-            (orders(1), None, view(&[], &[2], false), "does not show orders/1"),
+            (
+                orders(0),
+                Some(BrokerId(1)),
+                view(&[], &[2], false),
+                "shows broker 2 as leader of orders/0",
+            ),
+            (
+                orders(0),
+                None,
+                view(&[], &[], false),
+                "shows no leader for orders/0",
+            ),
+            (
+                orders(1),
+                None,
+                view(&[], &[2], false),
+                "does not show orders/1",
+            ),
         ];
         for (partition, is, view, why) in rows {
             assert_eq!(leads(&partition, is, &view).err().unwrap_or_default(), why);
@@ -304,7 +527,12 @@ mod tests {
 
     #[test]
     fn caught_up_checks_only_running_nodes() {
-        let replica = |id, offset| ReplicaView { id: BrokerId(id), log_end_offset: offset, last_fetch_ms: None, last_caught_up_ms: None };
+        let replica = |id, offset| ReplicaView {
+            id: BrokerId(id),
+            log_end_offset: offset,
+            last_fetch_ms: None,
+            last_caught_up_ms: None,
+        };
         let quorum = QuorumView {
             leader: BrokerId(1),
             leader_epoch: LeaderEpoch(1),
@@ -313,8 +541,17 @@ mod tests {
             observers: vec![replica(4, Some(50)), replica(5, None)],
         };
         assert_eq!(check_fetched(50, &ids(&[1, 4]), &quorum), Ok(()));
-        assert_eq!(check_fetched(50, &ids(&[1, 2]), &quorum), Err("node 2 has fetched the metadata log up to offset 10 of 50".to_owned()));
-        assert_eq!(check_fetched(50, &ids(&[5]), &quorum), Err("the active controller reports no offset for node 5".to_owned()));
-        assert_eq!(check_fetched(50, &ids(&[6]), &quorum), Err("the active controller reports no offset for node 6".to_owned()));
+        assert_eq!(
+            check_fetched(50, &ids(&[1, 2]), &quorum),
+            Err("node 2 has fetched the metadata log up to offset 10 of 50".to_owned())
+        );
+        assert_eq!(
+            check_fetched(50, &ids(&[5]), &quorum),
+            Err("the active controller reports no offset for node 5".to_owned())
+        );
+        assert_eq!(
+            check_fetched(50, &ids(&[6]), &quorum),
+            Err("the active controller reports no offset for node 6".to_owned())
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Progress on a terminal: a bar for the phase, a live line per group, and permanent lines above them.
+//! Progress on a terminal: a bar for the phase, a live line per group, and permanent lines above
+//! them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -51,7 +52,11 @@ impl Canvas {
 
     fn move_cursor(&self, count: usize, direction: char) -> io::Result<()> {
         // A terminal reads a count of 0 as 1.
-        if count == 0 { Ok(()) } else { self.write_str(&format!("\x1b[{count}{direction}")) }
+        if count == 0 {
+            Ok(())
+        } else {
+            self.write_str(&format!("\x1b[{count}{direction}"))
+        }
     }
 }
 
@@ -101,9 +106,21 @@ impl TermLike for Canvas {
 impl Bars {
     pub(super) fn new(painter: Painter, clock: Clock, printer: Printer) -> Self {
         let canvas = Canvas::default();
-        let multi = MultiProgress::with_draw_target(ProgressDrawTarget::term_like_with_hz(Box::new(canvas.clone()), DRAWS_PER_SECOND));
+        let multi = MultiProgress::with_draw_target(ProgressDrawTarget::term_like_with_hz(
+            Box::new(canvas.clone()),
+            DRAWS_PER_SECOND,
+        ));
         let top = multi.add(message_line());
-        Self { painter, clock, printer, canvas, multi, top, groups: BTreeMap::new(), phase: None }
+        Self {
+            painter,
+            clock,
+            printer,
+            canvas,
+            multi,
+            top,
+            groups: BTreeMap::new(),
+            phase: None,
+        }
     }
 
     fn print(&self, kind: Kind) {
@@ -113,18 +130,23 @@ impl Bars {
     fn draw_phase(&self) {
         let Some(phase) = &self.phase else { return };
         let elapsed = self.clock.now().since(phase.began);
-        self.top.set_message(phase_text(phase.name, elapsed, phase.length, self.painter));
+        self.top
+            .set_message(phase_text(phase.name, elapsed, phase.length, self.painter));
     }
 }
 
 fn message_line() -> ProgressBar {
-    let style = ProgressStyle::with_template("{wide_msg}").unwrap_or_else(|_| ProgressStyle::default_bar());
+    let style =
+        ProgressStyle::with_template("{wide_msg}").unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::no_length().with_style(style)
 }
 
-/// The phase's line: a bar with the time left, or the elapsed time if the phase has no planned length.
+/// The phase's line: a bar with the time left, or the elapsed time if the phase has no planned
+/// length.
 fn phase_text(name: &str, elapsed: Duration, length: Option<Duration>, painter: Painter) -> String {
-    let Some(length) = length else { return format!("{name:<9} {} s", elapsed.as_secs()) };
+    let Some(length) = length else {
+        return format!("{name:<9} {} s", elapsed.as_secs());
+    };
     let filled = if length.is_zero() {
         BAR_WIDTH
     } else {
@@ -145,7 +167,11 @@ impl Draw for Bars {
     }
 
     fn phase(&mut self, name: &'static str, length: Option<Duration>) {
-        self.phase = Some(RunningPhase { name, began: self.clock.now(), length });
+        self.phase = Some(RunningPhase {
+            name,
+            began: self.clock.now(),
+            length,
+        });
         self.draw_phase();
         self.print(Kind::Progress);
     }
@@ -161,8 +187,15 @@ impl Draw for Bars {
         }
         self.draw_phase();
         for group in groups {
-            let line = self.groups.entry(group.name.clone()).or_insert_with(|| self.multi.add(message_line()));
-            line.set_message(format!("{:<9} {}", group.name, metrics::text(group, self.painter)));
+            let line = self
+                .groups
+                .entry(group.name.clone())
+                .or_insert_with(|| self.multi.add(message_line()));
+            line.set_message(format!(
+                "{:<9} {}",
+                group.name,
+                metrics::text(group, self.painter)
+            ));
         }
         self.print(Kind::Progress);
     }
@@ -198,7 +231,10 @@ mod tests {
         bars.groups(&named("during"));
         bars.note(Tone::Step, "step 1 requested");
         let during = read(&printer, &mut reader);
-        assert!(during.contains("step 1 requested") && !during.contains("during"), "{during}");
+        assert!(
+            during.contains("step 1 requested") && !during.contains("during"),
+            "{during}"
+        );
         bars.groups(&named("after"));
         assert!(read(&printer, &mut reader).contains("after"));
     }
@@ -210,12 +246,24 @@ mod tests {
         let rows = [
             (0, "steady    [------------------------------] 10 s left"),
             (5_001, "steady    [===============---------------] 5 s left"),
-            (10_000, "steady    [==============================] 0 s left"),
-            (12_000, "steady    [==============================] 0 s left"),
+            (
+                10_000,
+                "steady    [==============================] 0 s left",
+            ),
+            (
+                12_000,
+                "steady    [==============================] 0 s left",
+            ),
         ];
         for (elapsed_ms, text) in rows {
-            assert_eq!(phase_text("steady", Duration::from_millis(elapsed_ms), length, painter), text);
+            assert_eq!(
+                phase_text("steady", Duration::from_millis(elapsed_ms), length, painter),
+                text
+            );
         }
-        assert_eq!(phase_text("steps", Duration::from_millis(3_900), None, painter), "steps     3 s");
+        assert_eq!(
+            phase_text("steps", Duration::from_millis(3_900), None, painter),
+            "steps     3 s"
+        );
     }
 }

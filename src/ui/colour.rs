@@ -13,7 +13,8 @@ pub(crate) enum ColourChoice {
 }
 
 impl ColourChoice {
-    /// Whether to use colours. `no_color` is the value of `NO_COLOR` (which counts when it is not empty).
+    /// Whether to use colours. `no_color` is the value of `NO_COLOR` (which counts when it is not
+    /// empty).
     pub(crate) fn decide(self, no_color: Option<&str>, is_terminal: bool) -> bool {
         match self {
             Self::Always => true,
@@ -58,7 +59,11 @@ impl Painter {
             Tone::Step => "36",
             Tone::Faint => "2",
         };
-        if self.enabled { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+        if self.enabled {
+            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
     }
 }
 
@@ -77,13 +82,20 @@ mod tests {
             (ColourChoice::Never, None, true, false),
         ];
         for (choice, no_color, is_terminal, expected) in rows {
-            assert_eq!(choice.decide(no_color, is_terminal), expected, "{choice:?} {no_color:?} {is_terminal}");
+            assert_eq!(
+                choice.decide(no_color, is_terminal),
+                expected,
+                "{choice:?} {no_color:?} {is_terminal}"
+            );
         }
     }
 
     #[test]
     fn paint_is_undone_after_the_text() {
-        assert_eq!(Painter { enabled: true }.paint(Tone::Bad, "x"), "\u{1b}[31mx\u{1b}[0m");
+        assert_eq!(
+            Painter { enabled: true }.paint(Tone::Bad, "x"),
+            "\u{1b}[31mx\u{1b}[0m"
+        );
         assert_eq!(Painter { enabled: false }.paint(Tone::Bad, "x"), "x");
     }
 }

@@ -12,7 +12,12 @@ pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     };
     if let (Some(pairs @ 1..), Some(longest_ms)) = (group.stalled_pairs, group.stalled_max_ms) {
         let tenths = (longest_ms + 50) / 100;
-        let part = format!("  STALLED: {}, {}.{} s", counted(pairs as usize, "pair"), tenths / 10, tenths % 10);
+        let part = format!(
+            "  STALLED: {}, {}.{} s",
+            counted(pairs as usize, "pair"),
+            tenths / 10,
+            tenths % 10
+        );
         text.push_str(&painter.paint(Tone::Warning, &part));
     }
     text
@@ -21,21 +26,49 @@ pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
 fn of_app(group: &LiveGroup, progress: Option<Progress>) -> String {
     let known = |count: Option<u64>| count.map_or_else(|| "?".to_owned(), grouped);
     let read = progress.map(|Progress { input, done, .. }| {
-        format!("read {} of {}, lag {}", grouped(done), known(input), known(input.map(|input| input.saturating_sub(done))))
+        format!(
+            "read {} of {}, lag {}",
+            grouped(done),
+            known(input),
+            known(input.map(|input| input.saturating_sub(done)))
+        )
     });
-    let wrote = (group.totals.sent > 0 || read.is_none()).then(|| format!("wrote {}", grouped(group.totals.ok)));
+    let wrote = (group.totals.sent > 0 || read.is_none())
+        .then(|| format!("wrote {}", grouped(group.totals.ok)));
     read.into_iter().chain(wrote).collect::<Vec<_>>().join(", ")
 }
 
 fn of_producers(group: &LiveGroup, painter: Painter) -> String {
     let totals = &group.totals;
-    let failed = painter.paint(if totals.failed > 0 { Tone::Bad } else { Tone::Plain }, &format!("{} failed", grouped(totals.failed)));
-    let mut text = format!("sent {}, ok {}, {failed}", grouped(totals.sent), grouped(totals.ok));
+    let failed = painter.paint(
+        if totals.failed > 0 {
+            Tone::Bad
+        } else {
+            Tone::Plain
+        },
+        &format!("{} failed", grouped(totals.failed)),
+    );
+    let mut text = format!(
+        "sent {}, ok {}, {failed}",
+        grouped(totals.sent),
+        grouped(totals.ok)
+    );
     if totals.indeterminate > 0 {
-        text += &format!(", {}", painter.paint(Tone::Bad, &format!("{} indeterminate", grouped(totals.indeterminate))));
+        text += &format!(
+            ", {}",
+            painter.paint(
+                Tone::Bad,
+                &format!("{} indeterminate", grouped(totals.indeterminate))
+            )
+        );
     }
-    let requests = group.metadata_requests.map_or_else(|| "?".to_owned(), |count| count.to_string());
-    format!("{text}, {} in flight, {requests} metadata/s", grouped(group.in_flight))
+    let requests = group
+        .metadata_requests
+        .map_or_else(|| "?".to_owned(), |count| count.to_string());
+    format!(
+        "{text}, {} in flight, {requests} metadata/s",
+        grouped(group.in_flight)
+    )
 }
 
 #[cfg(test)]
@@ -46,7 +79,11 @@ mod tests {
     fn an_application_shows_its_progress_and_its_feeder_is_named() {
         let mut group = LiveGroup::default();
         let painter = Painter { enabled: false };
-        group.role = LiveRole::App(Some(Progress { input: Some(1_500), done: 400, ..Progress::default() }));
+        group.role = LiveRole::App(Some(Progress {
+            input: Some(1_500),
+            done: 400,
+            ..Progress::default()
+        }));
         assert_eq!(text(&group, painter), "read 400 of 1,500, lag 1,100");
         group.role = LiveRole::App(None);
         assert_eq!(text(&group, painter), "wrote 0");
@@ -62,14 +99,18 @@ mod tests {
         group.in_flight = 10;
         group.metadata_requests = Some(3);
         let painter = Painter { enabled: false };
-        assert_eq!(text(&group, painter), "sent 1,200, ok 1,190, 0 failed, 10 in flight, 3 metadata/s");
+        assert_eq!(
+            text(&group, painter),
+            "sent 1,200, ok 1,190, 0 failed, 10 in flight, 3 metadata/s"
+        );
         group.totals.failed = 4;
         group.totals.indeterminate = 1;
         group.stalled_pairs = Some(300);
         group.stalled_max_ms = Some(9_130);
         assert_eq!(
             text(&group, painter),
-            "sent 1,200, ok 1,190, 4 failed, 1 indeterminate, 10 in flight, 3 metadata/s  STALLED: 300 pairs, 9.1 s"
+            "sent 1,200, ok 1,190, 4 failed, 1 indeterminate, 10 in flight, 3 metadata/s  \
+             STALLED: 300 pairs, 9.1 s"
         );
     }
 }

@@ -1,7 +1,9 @@
-//! Displays the progress of a run on standard error: bars on a terminal, plain lines elsewhere, or nothing.
+//! Displays the progress of a run on standard error: bars on a terminal, plain lines elsewhere, or
+//! nothing.
 //!
-//! `run` calls it from the event thread and from the conductor; all clones of a [`Screen`] share one display. The final summary belongs to
-//! the report and goes to standard output. No call waits for the terminal: see `printer`.
+//! `run` calls it from the event thread and from the conductor; all clones of a [`Screen`] share
+//! one display. The final summary belongs to the report and goes to standard output. No call waits
+//! for the terminal: see `printer`.
 
 mod bars;
 pub(crate) mod colour;
@@ -32,7 +34,8 @@ pub enum Style {
 }
 
 impl Style {
-    /// Chooses the style for an output. `can_redraw` is true for a terminal that supports redrawing.
+    /// Chooses the style for an output. `can_redraw` is true for a terminal that supports
+    /// redrawing.
     pub(crate) fn suiting(is_quiet: bool, can_redraw: bool) -> Self {
         match (is_quiet, can_redraw) {
             (true, _) => Self::Quiet,
@@ -87,13 +90,22 @@ impl Screen {
             Style::Lines => Box::new(plain::Plain::new(painter, clock, printer::stderr().clone())),
             Style::Quiet => Box::new(NullDraw),
         };
-        Self { drawn: Arc::new(Mutex::new(draw)), style, is_part: false, shown_warnings: Arc::default() }
+        Self {
+            drawn: Arc::new(Mutex::new(draw)),
+            style,
+            is_part: false,
+            shown_warnings: Arc::default(),
+        }
     }
 
-    /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if the style has bars), failures and
-    /// warnings, but no ordinary lines. Each warning is shown once across all parts.
+    /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if
+    /// the style has bars), failures and warnings, but no ordinary lines. Each warning is shown
+    /// once across all parts.
     pub(crate) fn of_a_part(&self) -> Self {
-        Self { is_part: true, ..self.clone() }
+        Self {
+            is_part: true,
+            ..self.clone()
+        }
     }
 
     /// Shows the current activity outside the load phases.
@@ -203,7 +215,15 @@ pub(crate) mod tests {
     pub(crate) fn recorded(style: Style) -> (Screen, Arc<Mutex<Vec<String>>>) {
         let recorder = Recorder::default();
         let lines = Arc::clone(&recorder.0);
-        (Screen { drawn: Arc::new(Mutex::new(Box::new(recorder))), style, is_part: false, shown_warnings: Arc::default() }, lines)
+        (
+            Screen {
+                drawn: Arc::new(Mutex::new(Box::new(recorder))),
+                style,
+                is_part: false,
+                shown_warnings: Arc::default(),
+            },
+            lines,
+        )
     }
 
     /// The output of two parts and their parent screen in this style.
@@ -234,16 +254,26 @@ pub(crate) mod tests {
         assert_eq!(drawn.len(), SHOWN_WARNINGS_MAX + 2);
         assert_eq!(
             drawn[SHOWN_WARNINGS_MAX..],
-            [format!("note warning {SHOWN_WARNINGS_MAX}"), format!("note warning {SHOWN_WARNINGS_MAX}")]
+            [
+                format!("note warning {SHOWN_WARNINGS_MAX}"),
+                format!("note warning {SHOWN_WARNINGS_MAX}")
+            ]
         );
     }
 
     #[test]
     fn parts_print_only_failures_and_each_warning_once() {
-        let first = ["note a setting without effect", "note failed", "note a run is over"];
+        let first = [
+            "note a setting without effect",
+            "note failed",
+            "note a run is over",
+        ];
         let second = ["note failed", "note a run is over"];
         assert_eq!(drawn(Style::Lines), [&first[..], &second[..]].concat());
         let progress = ["stage creating topics", "phase steady", "groups"];
-        assert_eq!(drawn(Style::Bars), [&progress[..], &first[..], &progress[..], &second[..]].concat());
+        assert_eq!(
+            drawn(Style::Bars),
+            [&progress[..], &first[..], &progress[..], &second[..]].concat()
+        );
     }
 }

@@ -21,13 +21,24 @@ pub(super) struct Plain {
 impl Plain {
     pub(super) fn new(painter: Painter, clock: Clock, printer: Printer) -> Self {
         let metrics_due = clock.now();
-        Self { painter, clock, printer, metrics_due }
+        Self {
+            painter,
+            clock,
+            printer,
+            metrics_due,
+        }
     }
 
     fn line(&mut self, tone: Tone, text: &str) {
-        let wall_time = jiff::Timestamp::try_from(self.clock.wall_time_of(self.clock.now())).unwrap_or_default();
-        let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S").to_string());
-        self.printer.print(kind_of(tone), format!("{stamp} {}\n", self.painter.paint(tone, text)).as_bytes());
+        let wall_time = jiff::Timestamp::try_from(self.clock.wall_time_of(self.clock.now()))
+            .unwrap_or_default();
+        let stamp = self
+            .painter
+            .paint(Tone::Faint, &wall_time.strftime("%H:%M:%S").to_string());
+        self.printer.print(
+            kind_of(tone),
+            format!("{stamp} {}\n", self.painter.paint(tone, text)).as_bytes(),
+        );
     }
 }
 
@@ -38,7 +49,10 @@ impl Draw for Plain {
 
     fn phase(&mut self, name: &'static str, length: Option<Duration>) {
         match length {
-            Some(length) => self.line(Tone::Plain, &format!("{name}: {:.0} s", length.as_secs_f64())),
+            Some(length) => self.line(
+                Tone::Plain,
+                &format!("{name}: {:.0} s", length.as_secs_f64()),
+            ),
             None => self.line(Tone::Plain, name),
         }
     }
@@ -86,7 +100,10 @@ mod tests {
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 5, "{text}");
         assert_eq!(lines[0], "00:00:00 warm-up: 5 s");
-        assert_eq!(lines[1], "00:00:00   steady: sent 0, ok 0, 0 failed, 0 in flight, ? metadata/s");
+        assert_eq!(
+            lines[1],
+            "00:00:00   steady: sent 0, ok 0, 0 failed, 0 in flight, ? metadata/s"
+        );
         assert!(lines[3].starts_with("00:00:10   steady"), "{text}");
         assert_eq!(lines[4], "00:00:11 step 1: kill of node 2 requested");
     }

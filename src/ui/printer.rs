@@ -1,6 +1,8 @@
-//! Writes standard output and standard error on threads of their own, so that nothing else ever waits for a terminal or a pipe.
+//! Writes standard output and standard error on threads of their own, so that nothing else ever
+//! waits for a terminal or a pipe.
 //!
-//! Every command prints through these queues. Only [`Printer::wait_while_it_is_read`] waits, and never for a reader that has stalled.
+//! Every command prints through these queues. Only [`Printer::wait_while_it_is_read`] waits, and
+//! never for a reader that has stalled.
 
 #[cfg(test)]
 pub(super) mod tests;
@@ -37,12 +39,17 @@ static STDOUT: LazyLock<Printer> = LazyLock::new(|| {
     if is_same_file(io::stdout(), io::stderr()) {
         return STDERR.clone();
     }
-    // Both may still end on one terminal, as with `| tee`, where removing the bars would erase a summary that came first.
+    // Both may still end on one terminal, as with `| tee`, where removing the bars would erase a
+    // summary that came first.
     Printer::start(Descriptor(io::stdout()), Some(STDERR.clone()))
 });
 
-static TERMINAL: LazyLock<Option<Printer>> =
-    LazyLock::new(|| Some(Printer::start(Descriptor(OpenOptions::new().write(true).open("/dev/tty").ok()?), None)));
+static TERMINAL: LazyLock<Option<Printer>> = LazyLock::new(|| {
+    Some(Printer::start(
+        Descriptor(OpenOptions::new().write(true).open("/dev/tty").ok()?),
+        None,
+    ))
+});
 
 pub(crate) fn stdout() -> &'static Printer {
     &STDOUT
@@ -112,7 +119,11 @@ impl Queue {
     fn report_dropped_lines(&mut self) {
         if self.dropped_lines > 0 {
             let lines = counted(std::mem::take(&mut self.dropped_lines), "line");
-            self.push(Kind::Progress, format!("the output was not read, so it lacks {lines} of progress here\n").as_bytes());
+            self.push(
+                Kind::Progress,
+                format!("the output was not read, so it lacks {lines} of progress here\n")
+                    .as_bytes(),
+            );
         }
     }
 }
@@ -131,7 +142,10 @@ impl Printer {
                 writer.write(kind, &bytes, &mut destination);
             }
         };
-        thread::Builder::new().name("chaos-print".to_owned()).spawn(work).expect("the program cannot work without threads");
+        thread::Builder::new()
+            .name("chaos-print".to_owned())
+            .spawn(work)
+            .expect("the program cannot work without threads");
         printer
     }
 
@@ -149,7 +163,8 @@ impl Printer {
         self.0.changed.notify_all();
     }
 
-    /// Whether the reader has yet to take something. A new frame would then be stale when it appears.
+    /// Whether the reader has yet to take something. A new frame would then be stale when it
+    /// appears.
     pub(super) fn is_behind(&self) -> bool {
         let queue = self.queue();
         queue.written < queue.queued
@@ -176,7 +191,11 @@ impl Printer {
         let end = queue.queued;
         while queue.written < end && queue.stalled_at != Some(queue.written) {
             let position = queue.written;
-            self.0.changed.wait_while_for(&mut queue, |queue| queue.written == position, STALL_TIME);
+            self.0.changed.wait_while_for(
+                &mut queue,
+                |queue| queue.written == position,
+                STALL_TIME,
+            );
             if queue.written == position {
                 queue.stalled_at = Some(position);
             }
@@ -197,7 +216,11 @@ impl Printer {
         for piece in bytes.chunks(WRITE_BYTES_MAX) {
             // A result must not go on after a gap.
             let is_abandoned = kind == Kind::Result && self.failure().is_some();
-            let outcome = if is_abandoned { Ok(()) } else { destination.write_all(piece) };
+            let outcome = if is_abandoned {
+                Ok(())
+            } else {
+                destination.write_all(piece)
+            };
             let mut queue = self.queue();
             if let Err(error) = outcome
                 && kind == Kind::Result

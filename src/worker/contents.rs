@@ -16,7 +16,8 @@ use crate::plan::Scenario;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Delivery {
     directory: PathBuf,
-    /// File contents in Base64, keyed by their path in the plan. Only for a worker on another machine.
+    /// File contents in Base64, keyed by their path in the plan. Only for a worker on another
+    /// machine.
     copies: BTreeMap<String, Arc<str>>,
     schema_ids: BTreeMap<String, u32>,
 }
@@ -26,26 +27,69 @@ impl Delivery {
         let files = contents::files(plan);
         let mut copies = BTreeMap::new();
         if is_remote {
-            let imported = loaded.values().flat_map(|content| content.schema_files()).map(|file| file.path.as_str());
-            for path in plan.contents().flat_map(|(_, content)| content.paths()).chain(imported) {
-                copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
+            let imported = loaded
+                .values()
+                .flat_map(|content| content.schema_files())
+                .map(|file| file.path.as_str());
+            for path in plan
+                .contents()
+                .flat_map(|(_, content)| content.paths())
+                .chain(imported)
+            {
+                copies.insert(
+                    path.to_owned(),
+                    BASE64
+                        .encode(files.copy(path).map_err(|error| error.to_string())?)
+                        .into(),
+                );
             }
         }
-        Ok(Self { directory: files.directory, copies, schema_ids: BTreeMap::new() })
+        Ok(Self {
+            directory: files.directory,
+            copies,
+            schema_ids: BTreeMap::new(),
+        })
     }
 
     pub(super) fn with_schema_ids(&self, loaded: &Contents) -> Self {
-        Self { schema_ids: loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect_tree(), ..self.clone() }
+        Self {
+            schema_ids: loaded
+                .iter()
+                .map(|(group, content)| (group.clone(), content.schema_id()))
+                .collect_tree(),
+            ..self.clone()
+        }
     }
 
     /// Blocks while it reads the files.
     pub(super) fn load(self, plan: &Scenario) -> Result<Contents, String> {
-        let decoded = |(path, text): (String, Arc<str>)| Ok((path, BASE64.decode(&*text).map_err(|error| error.to_string())?.into()));
-        let copies = self.copies.into_iter().map(decoded).collect::<Result<_, String>>()?;
-        let files = PlanFiles { directory: self.directory, copies, are_records_valid: true };
+        let decoded = |(path, text): (String, Arc<str>)| {
+            Ok((
+                path,
+                BASE64
+                    .decode(&*text)
+                    .map_err(|error| error.to_string())?
+                    .into(),
+            ))
+        };
+        let copies = self
+            .copies
+            .into_iter()
+            .map(decoded)
+            .collect::<Result<_, String>>()?;
+        let files = PlanFiles {
+            directory: self.directory,
+            copies,
+            are_records_valid: true,
+        };
         let mut loaded = Contents::new();
         for (group, content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
-            content.set_schema_id(*self.schema_ids.get(&group).ok_or("a schema ID is missing")?);
+            content.set_schema_id(
+                *self
+                    .schema_ids
+                    .get(&group)
+                    .ok_or("a schema ID is missing")?,
+            );
             loaded.insert(group, Arc::new(content));
         }
         Ok(loaded)

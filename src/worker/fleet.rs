@@ -47,20 +47,43 @@ pub(crate) struct Fleet {
 struct WorkerLinks(Arc<[Arc<WorkerLink>]>);
 
 impl Fleet {
-    /// Time for the start command to reach the workers, and for them to create their clients' tasks.
+    /// Time for the start command to reach the workers, and for them to create their clients'
+    /// tasks.
     pub(crate) const LEAD: Duration = Duration::from_secs(1);
 
     /// Does not start the workers.
-    pub(crate) fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+    pub(crate) fn new(
+        workers: &Workers,
+        plan: &Scenario,
+        contents: &Contents,
+        run: &RunId,
+        clock: &Clock,
+    ) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
         };
         let loaded = contents.clone();
-        let contents = Delivery::of(plan, contents, workers.job.is_some()).map_err(ClusterError::misuse)?;
-        let Division { coordinator, workers: shares, undivided } = workers.divide(plan)?;
-        let links = shares.into_iter().zip(1..).map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone())));
-        Ok(Self { links: WorkerLinks(links.collect()), coordinator, undivided, platform, contents, loaded, tasks: Mutex::default() })
+        let contents =
+            Delivery::of(plan, contents, workers.job.is_some()).map_err(ClusterError::misuse)?;
+        let Division {
+            coordinator,
+            workers: shares,
+            undivided,
+        } = workers.divide(plan)?;
+        let links = shares
+            .into_iter()
+            .zip(1..)
+            .map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone())));
+        Ok(Self {
+            links: WorkerLinks(links.collect()),
+            coordinator,
+            undivided,
+            platform,
+            contents,
+            loaded,
+            tasks: Mutex::default(),
+        })
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -73,8 +96,14 @@ impl Fleet {
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
-        let reason = "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
-        (!self.undivided.is_empty()).then(|| format!("the coordinator runs `{}` itself: {reason}", self.undivided.join("`, `")))
+        let reason =
+            "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
+        (!self.undivided.is_empty()).then(|| {
+            format!(
+                "the coordinator runs `{}` itself: {reason}",
+                self.undivided.join("`, `")
+            )
+        })
     }
 
     pub(crate) fn members(&self) -> Arc<dyn Remote> {
@@ -82,9 +111,16 @@ impl Fleet {
     }
 
     /// Returns when every worker has reached the brokers and its clock is known. May be cancelled.
-    pub(crate) async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+    pub(crate) async fn launch(
+        &self,
+        plan: &Scenario,
+        cluster: &dyn Deployment,
+    ) -> Result<(), ClusterError> {
         let credentials = cluster.access().client_files();
-        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
+        let brokers = cluster
+            .nodes()
+            .iter()
+            .filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
         for link in self.links.0.iter() {
             link.send(Command::Load(LoadCommand::Prepare(Box::new(Assignment {
                 worker: link.worker,
@@ -97,22 +133,41 @@ impl Fleet {
             }))));
         }
         let connected = |worker: u32, connection| {
-            let serving = Arc::clone(&self.links.0[worker as usize - 1]).serve(connection, Arc::clone(&self.platform));
+            let serving = Arc::clone(&self.links.0[worker as usize - 1])
+                .serve(connection, Arc::clone(&self.platform));
             self.tasks.lock().spawn(serving);
         };
         let ready = self.links.0.iter().map(async |link| {
-            let failed = |reason| Err(ClusterError::unusable(format!("{} failed: {reason}", link.title())));
-            link.reached(WorkerStage::Ready).await.map_or(Ok(()), failed)
+            let failed = |reason| {
+                Err(ClusterError::unusable(format!(
+                    "{} failed: {reason}",
+                    link.title()
+                )))
+            };
+            link.reached(WorkerStage::Ready)
+                .await
+                .map_or(Ok(()), failed)
         });
-        tokio::try_join!(self.platform.start(&credentials, &connected), try_join_all(ready)).map(drop)
+        tokio::try_join!(
+            self.platform.start(&credentials, &connected),
+            try_join_all(ready)
+        )
+        .map(drop)
     }
 
     /// Waits until every worker has delivered its results or is lost.
     pub(crate) async fn delivered(&self) {
-        join_all(self.links.0.iter().map(|link| link.reached(WorkerStage::Done))).await;
+        join_all(
+            self.links
+                .0
+                .iter()
+                .map(|link| link.reached(WorkerStage::Done)),
+        )
+        .await;
     }
 
-    /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
+    /// Closes the streams, and marks the producers and groups of lost workers as unknown for the
+    /// audit.
     pub(crate) async fn close(&self, ledger: &Ledger) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
@@ -127,7 +182,11 @@ impl Fleet {
                 }
             }
             let mut claims = ledger.claims();
-            for group in claims.groups.iter_mut().filter(|group| link.share.divided(&group.name).is_some()) {
+            for group in claims
+                .groups
+                .iter_mut()
+                .filter(|group| link.share.divided(&group.name).is_some())
+            {
                 group.incomplete = Some(format!("{} was lost", link.title()));
             }
         }
@@ -143,10 +202,15 @@ impl Fleet {
 impl Workload for Fleet {
     fn describe(&self, _: &mut RunStarted) {}
 
-    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(
+        &'a self,
+        _: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
         for link in self.links.0.iter() {
             link.begin(&context.events, &context.ledger);
-            let [load_start, steady] = [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
+            let [load_start, steady] =
+                [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
             link.send(Command::Load(LoadCommand::Start { load_start, steady }));
             // Reports a worker that was lost while the other workloads were being prepared.
             if let Some(reason) = link.loss() {
@@ -160,7 +224,9 @@ impl Workload for Fleet {
 impl GroupHandle for WorkerLinks {
     fn stop_sending(&self, end: Moment) {
         for link in self.0.iter() {
-            link.send(Command::Load(LoadCommand::StopSending(link.offset().remote(end))));
+            link.send(Command::Load(LoadCommand::StopSending(
+                link.offset().remote(end),
+            )));
         }
     }
 
@@ -168,22 +234,43 @@ impl GroupHandle for WorkerLinks {
         for link in self.0.iter() {
             link.send(Command::Load(LoadCommand::Finish(drain)));
         }
-        Box::pin(async move { _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await })
+        Box::pin(async move {
+            _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await
+        })
     }
 }
 
 impl Remote for WorkerLinks {
     fn runs(&self, group: &str) -> bool {
-        self.0.iter().any(|link| link.share.divided(group).is_some())
+        self.0
+            .iter()
+            .any(|link| link.share.divided(group).is_some())
     }
 
     /// Members that a `scale` step adds are assigned round-robin.
     fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process> {
-        let planned = self.0.iter().find(|link| link.share.divided(&settings.group).is_some_and(|range| range.contains(&member)));
+        let planned = self.0.iter().find(|link| {
+            link.share
+                .divided(&settings.group)
+                .is_some_and(|range| range.contains(&member))
+        });
         let link = Arc::clone(planned.unwrap_or(&self.0[member as usize % self.0.len()]));
         let (id, mut output, exited) = link.pipes.open()?;
-        link.send(Command::Launch { id, member, settings: Box::new(settings.clone()) });
-        let signal = move |signal: &str| link.send(Command::Signal { id, signal: signal.to_owned() });
-        Ok(Process::remote(stream::poll_fn(move |context| output.poll_recv(context)).boxed(), Box::new(signal), exited))
+        link.send(Command::Launch {
+            id,
+            member,
+            settings: Box::new(settings.clone()),
+        });
+        let signal = move |signal: &str| {
+            link.send(Command::Signal {
+                id,
+                signal: signal.to_owned(),
+            })
+        };
+        Ok(Process::remote(
+            stream::poll_fn(move |context| output.poll_recv(context)).boxed(),
+            Box::new(signal),
+            exited,
+        ))
     }
 }

@@ -1,4 +1,5 @@
-//! Workers as the pods of an Indexed Job. Kubernetes places them, and removes the Job after its pods have exited.
+//! Workers as the pods of an Indexed Job. Kubernetes places them, and removes the Job after its
+//! pods have exited.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -45,13 +46,27 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) fn new(settings: JobSettings, count: u32, plan: &Scenario, run: &RunId, clock: &Clock) -> Self {
+    pub(super) fn new(
+        settings: JobSettings,
+        count: u32,
+        plan: &Scenario,
+        run: &RunId,
+        clock: &Clock,
+    ) -> Self {
         let manifest = settings.job(count, plan, run.as_str());
-        Self { settings, count, run: run.to_string(), manifest, clock: clock.clone(), kube: OnceLock::new() }
+        Self {
+            settings,
+            count,
+            run: run.to_string(),
+            manifest,
+            clock: clock.clone(),
+            kube: OnceLock::new(),
+        }
     }
 
     async fn pods(&self, kube: &Kube) -> Result<Vec<Value>, ClusterError> {
-        kube.list("pods", ("labelSelector", &manifests::selector(&self.run))).await
+        kube.list("pods", ("labelSelector", &manifests::selector(&self.run)))
+            .await
     }
 
     async fn create(&self, credentials: &ClientFiles) -> Result<&Kube, ClusterError> {
@@ -59,7 +74,13 @@ impl Job {
         let kube = self.kube.get_or_init(|| kube);
         let job = kube.create("jobs", &self.manifest).await?;
         let credentials = BASE64_STANDARD.encode(json!(credentials).to_string());
-        kube.create("secrets", &self.settings.secret(&self.run, text(&job["metadata"]["uid"]), &credentials)).await?;
+        kube.create(
+            "secrets",
+            &self
+                .settings
+                .secret(&self.run, text(&job["metadata"]["uid"]), &credentials),
+        )
+        .await?;
         Ok(kube)
     }
 
@@ -72,31 +93,47 @@ impl Job {
             let elapsed = self.clock.now().since(began);
             let mut running = Vec::new();
             for (worker, pod) in pods.iter().filter_map(|pod| Some((worker_of(pod)?, pod))) {
-                let failed = |why: String| ClusterError::unusable(format!("the worker pod {} {why}", name_of(pod)));
+                let failed = |why: String| {
+                    ClusterError::unusable(format!("the worker pod {} {why}", name_of(pod)))
+                };
                 match status_of(pod) {
-                    PodStatus::Running if waiting.remove(&worker) => running.push((worker, name_of(pod))),
+                    PodStatus::Running if waiting.remove(&worker) => {
+                        running.push((worker, name_of(pod)))
+                    }
                     PodStatus::Failed(why) if waiting.contains(&worker) => return Err(failed(why)),
-                    PodStatus::PullFailed(why) if elapsed >= *pull_failed_after.entry(worker).or_insert(elapsed) + PULL_TIMEOUT => {
+                    PodStatus::PullFailed(why)
+                        if elapsed
+                            >= *pull_failed_after.entry(worker).or_insert(elapsed)
+                                + PULL_TIMEOUT =>
+                    {
                         return Err(failed(why));
                     }
                     PodStatus::Unschedulable(why) if elapsed >= self.settings.schedule_within => {
-                        let hint = "check --worker-cpu, --worker-memory, --node-selector and --toleration, or raise --schedule-within for an autoscaler";
+                        let hint = "check --worker-cpu, --worker-memory, --node-selector and \
+                                    --toleration, or raise --schedule-within for an autoscaler";
                         return Err(failed(format!("cannot be scheduled: {why}\n  {hint}")));
                     }
                     _ => {}
                 }
             }
-            try_join_all(
-                running.into_iter().map(async |(worker, pod)| self.connect(kube, worker, pod).await.map(|open| connected(worker, open))),
-            )
+            try_join_all(running.into_iter().map(async |(worker, pod)| {
+                self.connect(kube, worker, pod)
+                    .await
+                    .map(|open| connected(worker, open))
+            }))
             .await?;
-            let Some(first) = waiting.first() else { return Ok(()) };
+            let Some(first) = waiting.first() else {
+                return Ok(());
+            };
             if pods.len() < self.count as usize {
                 self.check_events(kube).await?;
             }
             if elapsed >= self.settings.schedule_within + START_TIMEOUT {
                 let hint = format!("see `kubectl get events -n {}`", kube.namespace);
-                return Err(ClusterError::unusable(format!("worker {first} has not started after {} s; {hint}", elapsed.as_secs())));
+                return Err(ClusterError::unusable(format!(
+                    "worker {first} has not started after {} s; {hint}",
+                    elapsed.as_secs()
+                )));
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -104,21 +141,41 @@ impl Job {
 
     /// A quota or an admission policy can reject the pods of a valid Job.
     async fn check_events(&self, kube: &Kube) -> Result<(), ClusterError> {
-        let selector = format!("involvedObject.name={},reason=FailedCreate", manifests::name(&self.run));
-        let Some(event) = kube.list("events", ("fieldSelector", &selector)).await?.into_iter().next() else { return Ok(()) };
-        Err(ClusterError::unusable(format!("the worker Job cannot create its pods: {}", last_line(text(&event["message"])))))
+        let selector = format!(
+            "involvedObject.name={},reason=FailedCreate",
+            manifests::name(&self.run)
+        );
+        let Some(event) = kube
+            .list("events", ("fieldSelector", &selector))
+            .await?
+            .into_iter()
+            .next()
+        else {
+            return Ok(());
+        };
+        Err(ClusterError::unusable(format!(
+            "the worker Job cannot create its pods: {}",
+            last_line(text(&event["message"]))
+        )))
     }
 
     /// The process may not be listening yet.
-    async fn connect(&self, kube: &Kube, worker: u32, pod: &str) -> Result<Connection, ClusterError> {
+    async fn connect(
+        &self,
+        kube: &Kube,
+        worker: u32,
+        pod: &str,
+    ) -> Result<Connection, ClusterError> {
         let deadline = self.clock.now() + ACCEPT_TIMEOUT;
         let why = loop {
             let error = match kube.forward(pod, PORT).await {
-                Ok(stream) => match Connection::open(format!("pod {pod}"), Box::new(stream)).await {
-                    Ok(connection) => return Ok(connection),
-                    Err(error @ OpenError::OtherVersion(_)) => break error.to_string(),
-                    Err(error) => error.to_string(),
-                },
+                Ok(stream) => {
+                    match Connection::open(format!("pod {pod}"), Box::new(stream)).await {
+                        Ok(connection) => return Ok(connection),
+                        Err(error @ OpenError::OtherVersion(_)) => break error.to_string(),
+                        Err(error) => error.to_string(),
+                    }
+                }
                 Err(error) => error.to_string(),
             };
             if let Some(why) = self.failure(kube, worker).await {
@@ -129,11 +186,20 @@ impl Job {
             }
             sleep(POLL_INTERVAL / 2).await;
         };
-        Err(ClusterError::unusable(format!("cannot use the worker pod {pod}: {why}")))
+        Err(ClusterError::unusable(format!(
+            "cannot use the worker pod {pod}: {why}"
+        )))
     }
 
     async fn failure(&self, kube: &Kube, worker: u32) -> Option<String> {
-        match self.pods(kube).await.ok()?.iter().find(|pod| worker_of(pod) == Some(worker)).map(status_of) {
+        match self
+            .pods(kube)
+            .await
+            .ok()?
+            .iter()
+            .find(|pod| worker_of(pod) == Some(worker))
+            .map(status_of)
+        {
             Some(PodStatus::Failed(why)) => Some(format!("the pod {why}")),
             None => Some("the pod was deleted".to_owned()),
             Some(_) => None,
@@ -142,8 +208,15 @@ impl Job {
 }
 
 impl Platform for Job {
-    fn start<'a>(&'a self, credentials: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()> {
-        Box::pin(async move { self.connect_all(self.create(credentials).await?, connected).await })
+    fn start<'a>(
+        &'a self,
+        credentials: &'a ClientFiles,
+        connected: Connected<'a>,
+    ) -> Operation<'a, ()> {
+        Box::pin(async move {
+            self.connect_all(self.create(credentials).await?, connected)
+                .await
+        })
     }
 
     fn delivers_credentials(&self) -> bool {
@@ -159,25 +232,41 @@ impl Platform for Job {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        Box::pin(async { tokio::time::timeout(EXIT_STATUS_TIMEOUT, polls).await.ok()? })
+        Box::pin(async {
+            tokio::time::timeout(EXIT_STATUS_TIMEOUT, polls)
+                .await
+                .ok()?
+        })
     }
 
     fn remove(&self) -> Operation<'_, ()> {
         Box::pin(async {
-            let (Some(kube), name) = (self.kube.get(), manifests::name(&self.run)) else { return Ok(()) };
+            let (Some(kube), name) = (self.kube.get(), manifests::name(&self.run)) else {
+                return Ok(());
+            };
             let deadline = self.clock.now() + REMOVE_TIMEOUT;
             let removal = async {
-                kube.delete("jobs", &name, &json!({ "propagationPolicy": "Background" })).await?;
+                kube.delete("jobs", &name, &json!({ "propagationPolicy": "Background" }))
+                    .await?;
                 while !self.pods(kube).await?.is_empty() {
                     if self.clock.now() >= deadline {
-                        return Err(ClusterError::unusable(format!("worker pods remain after {} s", REMOVE_TIMEOUT.as_secs())));
+                        return Err(ClusterError::unusable(format!(
+                            "worker pods remain after {} s",
+                            REMOVE_TIMEOUT.as_secs()
+                        )));
                     }
                     sleep(POLL_INTERVAL).await;
                 }
                 Ok(())
             };
-            let hint = format!("check with: kubectl get jobs,pods -n {} -l {}", kube.namespace, manifests::selector(&self.run));
-            removal.await.map_err(|error| ClusterError::unusable(format!("{error}\n  {hint}")))
+            let hint = format!(
+                "check with: kubectl get jobs,pods -n {} -l {}",
+                kube.namespace,
+                manifests::selector(&self.run)
+            );
+            removal
+                .await
+                .map_err(|error| ClusterError::unusable(format!("{error}\n  {hint}")))
         })
     }
 }

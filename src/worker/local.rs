@@ -46,18 +46,35 @@ impl Processes {
         let name = format!("process {}", child.id().unwrap_or_default());
         *self.0[worker as usize - 1].lock().await = Some((child, errors));
         ours.set_nonblocking(true)?;
-        Connection::open(name, Box::new(tokio::net::UnixStream::from_std(ours)?)).await.map_err(io::Error::other)
+        Connection::open(name, Box::new(tokio::net::UnixStream::from_std(ours)?))
+            .await
+            .map_err(io::Error::other)
     }
 }
 
 impl Platform for Processes {
     fn start<'a>(&'a self, _: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()> {
         let start = move |worker| async move {
-            let Err(error) = self.start_one(worker).await.map(|connection| connected(worker, connection)) else { return Ok(()) };
-            let detail = self.explain(worker).await.map_or_else(String::new, |detail| format!("; {detail}"));
-            Err(ClusterError::unusable(format!("cannot start worker {worker}: {error}{detail}")))
+            let Err(error) = self
+                .start_one(worker)
+                .await
+                .map(|connection| connected(worker, connection))
+            else {
+                return Ok(());
+            };
+            let detail = self
+                .explain(worker)
+                .await
+                .map_or_else(String::new, |detail| format!("; {detail}"));
+            Err(ClusterError::unusable(format!(
+                "cannot start worker {worker}: {error}{detail}"
+            )))
         };
-        Box::pin(async move { try_join_all((1..=self.0.len() as u32).map(start)).await.map(drop) })
+        Box::pin(async move {
+            try_join_all((1..=self.0.len() as u32).map(start))
+                .await
+                .map(drop)
+        })
     }
 
     fn delivers_credentials(&self) -> bool {
@@ -74,10 +91,16 @@ impl Platform for Processes {
             };
             let mut output = Vec::new();
             // The output only adds detail.
-            let _ = errors.rewind().and_then(|()| errors.take(1 << 20).read_to_end(&mut output));
-            let output = Some(last_line(&String::from_utf8_lossy(&output))).filter(|line| !line.is_empty());
+            let _ = errors
+                .rewind()
+                .and_then(|()| errors.take(1 << 20).read_to_end(&mut output));
+            let output =
+                Some(last_line(&String::from_utf8_lossy(&output))).filter(|line| !line.is_empty());
             let status = status.ok().filter(|status| !status.success())?;
-            Some(format!("the process ended ({status}){}", output.map_or_else(String::new, |line| format!(": {line}"))))
+            Some(format!(
+                "the process ended ({status}){}",
+                output.map_or_else(String::new, |line| format!(": {line}"))
+            ))
         })
     }
 

@@ -11,7 +11,8 @@ use crate::plan::Scenario;
 
 /// The argument of a worker in a pod.
 pub(super) const IN_POD: &str = "pod";
-/// A worker listens only on the pod's loopback interface, which the API server reaches by port forwarding.
+/// A worker listens only on the pod's loopback interface, which the API server reaches by port
+/// forwarding.
 pub(super) const PORT: u16 = 7477;
 pub(super) const CREDENTIALS_FILE: &str = "/var/run/secrets/chaos/credentials.json";
 const RUN_LABEL: &str = "io.kafka-chaos.run";
@@ -19,12 +20,15 @@ const RUN_LABEL: &str = "io.kafka-chaos.run";
 /// After a pod is scheduled, this covers pulling its image.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Kubernetes removes a finished Job after this delay, which lets the coordinator read why a pod failed.
+/// Kubernetes removes a finished Job after this delay, which lets the coordinator read why a pod
+/// failed.
 const KEPT_SECONDS: u32 = 10;
 
 /// An evicted worker is not replaced, so Karpenter and the Cluster Autoscaler must leave it alone.
-const NO_EVICTION: [(&str, &str); 2] =
-    [("karpenter.sh/do-not-disrupt", "true"), ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false")];
+const NO_EVICTION: [(&str, &str); 2] = [
+    ("karpenter.sh/do-not-disrupt", "true"),
+    ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false"),
+];
 
 /// Events explain why a Job creates no pods.
 pub(super) const RULES: [RbacRule; 5] = [
@@ -59,14 +63,21 @@ pub(crate) struct Toleration {
 
 impl Toleration {
     fn manifest(&self) -> Value {
-        let operator = if self.value.is_some() { "Equal" } else { "Exists" };
+        let operator = if self.value.is_some() {
+            "Equal"
+        } else {
+            "Exists"
+        };
         let fields = [
             ("key", Some(self.key.as_str())),
             ("operator", Some(operator)),
             ("value", self.value.as_deref()),
             ("effect", self.effect.as_deref()),
         ];
-        fields.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+        fields
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect()
     }
 }
 
@@ -83,7 +94,11 @@ impl JobSettings {
     /// The Role, the Job and its Secret without the credentials.
     pub(crate) fn preview(&self, count: u32, plan: &Scenario) -> [Value; 3] {
         let role = kubernetes::role("chaos-workers", self.target.namespace.as_deref(), &RULES);
-        [role, self.job(count, plan, "RUN"), self.secret("RUN", "UID", "********")]
+        [
+            role,
+            self.job(count, plan, "RUN"),
+            self.secret("RUN", "UID", "********"),
+        ]
     }
 
     fn metadata(&self, run: &str) -> Value {
@@ -99,8 +114,15 @@ impl JobSettings {
             "image": self.image,
             "args": ["worker", "--", IN_POD],
             // A CPU limit would throttle the worker and make its records late.
-            "resources": { "requests": { "cpu": self.cpu, "memory": self.memory }, "limits": { "memory": self.memory } },
-            "securityContext": { "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] } },
+            "resources": {
+                "requests": { "cpu": self.cpu, "memory": self.memory },
+                "limits": { "memory": self.memory }
+            },
+            "securityContext": {
+                "allowPrivilegeEscalation": false,
+                "readOnlyRootFilesystem": true,
+                "capabilities": { "drop": ["ALL"] }
+            },
             "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [{ "name": "credentials", "mountPath": folder, "readOnly": true }],
         });
@@ -109,16 +131,28 @@ impl JobSettings {
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
             "terminationGracePeriodSeconds": 5,
-            "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
+            "securityContext": {
+                "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" }
+            },
             "nodeSelector": self.node_selector,
             "tolerations": self.tolerations.iter().map(Toleration::manifest).collect::<Vec<_>>(),
-            "imagePullSecrets": self.pull_secrets.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
+            "imagePullSecrets": self.pull_secrets.iter().map(
+                |name| json!({ "name": name })
+            ).collect::<Vec<_>>(),
             "containers": [container],
             "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
         });
-        // The deadline ends pods that never start once the coordinator is gone. A running worker detects a lost coordinator itself.
-        let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_TIMEOUT + Duration::from_secs(3_600));
-        let own = self.annotations.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        // The deadline ends pods that never start once the coordinator is gone. A running worker
+        // detects a lost coordinator itself.
+        let deadline = plan
+            .timeline()
+            .end_at
+            .most
+            .saturating_add(self.schedule_within + START_TIMEOUT + Duration::from_secs(3_600));
+        let own = self
+            .annotations
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str()));
         let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect_tree();
         let spec = json!({
             "completionMode": "Indexed",
@@ -128,16 +162,35 @@ impl JobSettings {
             "backoffLimitPerIndex": 0,
             "activeDeadlineSeconds": deadline.as_secs().min(u32::MAX.into()),
             "ttlSecondsAfterFinished": KEPT_SECONDS,
-            "template": { "metadata": { "labels": self.metadata(run)["labels"], "annotations": annotations }, "spec": pod },
+            "template": {
+                "metadata": { "labels": self.metadata(run)["labels"], "annotations": annotations },
+                "spec": pod
+            },
         });
-        json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": self.metadata(run), "spec": spec })
+        json!(
+            {
+                "apiVersion": "batch/v1",
+                "kind": "Job",
+                "metadata": self.metadata(run),
+                "spec": spec
+            }
+        )
     }
 
     /// The Job owns the Secret, so both are removed together. `credentials` are in Base64.
     pub(super) fn secret(&self, run: &str, job_uid: &str, credentials: &str) -> Value {
         let mut metadata = self.metadata(run);
         let (_, file) = CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default();
-        metadata["ownerReferences"] = json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": name(run), "uid": job_uid }]);
-        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": true, "data": { file: credentials } })
+        metadata["ownerReferences"] =
+            json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": name(run), "uid": job_uid }]);
+        json!(
+            {
+                "apiVersion": "v1",
+                "kind": "Secret",
+                "metadata": metadata,
+                "immutable": true,
+                "data": { file: credentials }
+            }
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! Consumer group members on workers. The coordinator supervises them as it does local ones; the worker relays output and signals.
+//! Consumer group members on workers. The coordinator supervises them as it does local ones; the
+//! worker relays output and signals.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -32,7 +33,11 @@ struct PipeState {
 type Chunk = io::Result<GuestOutput>;
 
 /// A process's ID on its stream, its output and its exit code.
-type Pipe = (u64, mpsc::UnboundedReceiver<Chunk>, oneshot::Receiver<Option<i64>>);
+type Pipe = (
+    u64,
+    mpsc::UnboundedReceiver<Chunk>,
+    oneshot::Receiver<Option<i64>>,
+);
 
 impl Pipes {
     fn state(&self) -> MutexGuard<'_, PipeState> {
@@ -43,7 +48,10 @@ impl Pipes {
         let mut state = self.state();
         let (output, outputs) = mpsc::unbounded_channel();
         let (exit, exited) = oneshot::channel();
-        state.closed.clone().map_or(Ok(()), |reason| Err(io::Error::other(reason)))?;
+        state
+            .closed
+            .clone()
+            .map_or(Ok(()), |reason| Err(io::Error::other(reason)))?;
         state.next_id += 1;
         let id = state.next_id;
         state.open.insert(id, (output, exit));
@@ -52,7 +60,12 @@ impl Pipes {
 
     /// Send errors are ignored: the member's supervisor may already have ended.
     pub(super) fn deliver(&self, id: u64, report: MemberReport) {
-        let decoded = |text| BASE64_STANDARD.decode(text).map(Into::into).map_err(io::Error::other);
+        let decoded = |text| {
+            BASE64_STANDARD
+                .decode(text)
+                .map(Into::into)
+                .map_err(io::Error::other)
+        };
         let mut state = self.state();
         let is_last = matches!(report, MemberReport::Failed(_));
         let chunk = match report {
@@ -94,8 +107,15 @@ pub(super) async fn link_proxy(
         Err(error) => Err(error),
     };
     // The worker exits when the coordinator stops listening.
-    let _ =
-        to.send(WorkerReport::Member(id, last.map_or_else(|error| MemberReport::Failed(error.to_string()), MemberReport::Exited))).await;
+    let _ = to
+        .send(WorkerReport::Member(
+            id,
+            last.map_or_else(
+                |error| MemberReport::Failed(error.to_string()),
+                MemberReport::Exited,
+            ),
+        ))
+        .await;
 }
 
 async fn follow(
@@ -131,6 +151,8 @@ async fn follow(
                 MemberReport::Err(BASE64_STANDARD.encode([SIGNAL_CONFIRMED, b"\n"].concat()))
             }
         };
-        to.send(WorkerReport::Member(id, report)).await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+        to.send(WorkerReport::Member(id, report))
+            .await
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
     }
 }

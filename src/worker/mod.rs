@@ -5,8 +5,8 @@
 //!          \-> Link: clock offset, events, outcomes, member processes
 //! ```
 //!
-//! The coordinator keeps the steps, probes, analysis and audit. A worker receives the run's time origin on its own clock, so its events
-//! need no conversion.
+//! The coordinator keeps the steps, probes, analysis and audit. A worker receives the run's time
+//! origin on its own clock, so its events need no conversion.
 
 mod contents;
 mod fleet;
@@ -55,16 +55,29 @@ type Connected<'a> = &'a (dyn Fn(u32, Connection) + Sync);
 
 trait Platform: Debug + Send + Sync {
     /// Starts the workers, and returns when all are connected. It may be cancelled.
-    fn start<'a>(&'a self, credentials: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()>;
-    /// Whether `start` delivers the credentials to the workers. Otherwise they are sent on the stream.
+    fn start<'a>(
+        &'a self,
+        credentials: &'a ClientFiles,
+        connected: Connected<'a>,
+    ) -> Operation<'a, ()>;
+    /// Whether `start` delivers the credentials to the workers. Otherwise they are sent on the
+    /// stream.
     fn delivers_credentials(&self) -> bool;
     /// What happened to a worker whose stream has ended, if that is known.
     fn explain(&self, worker: u32) -> BoxFuture<'_, Option<String>>;
     fn remove(&self) -> Operation<'_, ()>;
 }
 
-/// The last error line of a process's output, or else its last line, sanitized for use in a message.
+/// The last error line of a process's output, or else its last line, sanitized for use in a
+/// message.
 fn last_line(output: &str) -> String {
-    let line = output.lines().rfind(|line| line.starts_with("error")).or_else(|| output.lines().rfind(|line| !line.trim().is_empty()));
-    Masked::new(line.unwrap_or_default()).chars().filter(|char| !char.is_control()).take(300).collect()
+    let line = output
+        .lines()
+        .rfind(|line| line.starts_with("error"))
+        .or_else(|| output.lines().rfind(|line| !line.trim().is_empty()));
+    Masked::new(line.unwrap_or_default())
+        .chars()
+        .filter(|char| !char.is_control())
+        .take(300)
+        .collect()
 }

@@ -1,7 +1,8 @@
 //! Estimates a worker's clock from pings. Pure.
 //!
-//! The worker reads its clock between a ping and its response, so the midpoint is off by at most half the round trip. The fastest recent
-//! ping sets the offset when the load starts. Later pings cannot change it, but add any drift that they prove to its error.
+//! The worker reads its clock between a ping and its response, so the midpoint is off by at most
+//! half the round trip. The fastest recent ping sets the offset when the load starts. Later pings
+//! cannot change it, but add any drift that they prove to its error.
 
 use std::collections::VecDeque;
 
@@ -23,7 +24,11 @@ impl ClockSample {
     pub(super) fn new(sent: Moment, remote: (u64, i64), received: (Moment, i64)) -> Self {
         let half_us = received.0.0.saturating_sub(sent.0).div_ceil(2);
         let offset_us = Moment(remote.0).micros_from(Moment(sent.0 + half_us));
-        Self { offset_us, error_us: half_us, system_offset_us: remote.1 - (received.1 - half_us.cast_signed()) }
+        Self {
+            offset_us,
+            error_us: half_us,
+            system_offset_us: remote.1 - (received.1 - half_us.cast_signed()),
+        }
     }
 }
 
@@ -37,7 +42,10 @@ pub(super) struct ClockOffset {
 impl ClockOffset {
     pub(super) fn add(&mut self, sample: ClockSample) {
         if let Some(fixed) = self.fixed {
-            let proven_us = sample.offset_us.abs_diff(fixed.offset_us).saturating_sub(sample.error_us + fixed.error_us);
+            let proven_us = sample
+                .offset_us
+                .abs_diff(fixed.offset_us)
+                .saturating_sub(sample.error_us + fixed.error_us);
             self.drift_us = self.drift_us.max(proven_us);
         }
         self.recent.truncate(SAMPLES_KEPT - 1);
@@ -50,7 +58,13 @@ impl ClockOffset {
 
     /// The sample in use. The first call chooses it.
     pub(super) fn fix(&mut self) -> ClockSample {
-        *self.fixed.get_or_insert_with(|| self.recent.iter().copied().min_by_key(|sample| sample.error_us).unwrap_or_default())
+        *self.fixed.get_or_insert_with(|| {
+            self.recent
+                .iter()
+                .copied()
+                .min_by_key(|sample| sample.error_us)
+                .unwrap_or_default()
+        })
     }
 
     pub(super) fn is_fixed(&self) -> bool {
@@ -78,7 +92,11 @@ mod tests {
     fn ping(at: u64, there: u64, back: u64, ahead: u64) -> ClockSample {
         let remote = at + there + ahead;
         let received = at + there + back;
-        ClockSample::new(Moment(at), (remote, remote.cast_signed()), (Moment(received), received.cast_signed()))
+        ClockSample::new(
+            Moment(at),
+            (remote, remote.cast_signed()),
+            (Moment(received), received.cast_signed()),
+        )
     }
 
     #[test]
@@ -87,7 +105,14 @@ mod tests {
         for (there, back) in [(9_000, 100), (100, 300), (200, 70_000)] {
             offset.add(ping(1_000_000, there, back, 5_000_000));
         }
-        assert_eq!((offset.remote(Moment(7)), offset.error_us(), offset.fix().system_offset_us), (4_999_907, 200, 4_999_900));
+        assert_eq!(
+            (
+                offset.remote(Moment(7)),
+                offset.error_us(),
+                offset.fix().system_offset_us
+            ),
+            (4_999_907, 200, 4_999_900)
+        );
         assert_eq!(offset.local(4_999_907), Moment(7));
     }
 

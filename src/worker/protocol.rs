@@ -1,4 +1,5 @@
-//! The messages between the coordinator and a worker: one JSON value per line. Times are microseconds on the worker's clock.
+//! The messages between the coordinator and a worker: one JSON value per line. Times are
+//! microseconds on the worker's clock.
 
 use std::io;
 use std::time::Duration;
@@ -19,10 +20,11 @@ use crate::member::protocol::Settings;
 use crate::record::event::TimedEvent;
 
 /// A worker's first line. Increment the protocol number with any change to the messages.
-pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)");
+pub(super) const GREETING: &str =
+    concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)");
 
-/// Either side gives up on the other after this much silence, and a worker sooner once its load has started. The coordinator pings at
-/// least once a second.
+/// Either side gives up on the other after this much silence, and a worker sooner once its load has
+/// started. The coordinator pings at least once a second.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 /// A buffer of this size is sent before more is appended.
@@ -119,11 +121,36 @@ pub(super) struct ProducerReport {
 }
 
 impl ProducerReport {
-    pub(super) fn of(ProducerEntry { group, producer, sent, pairs }: ProducerEntry) -> Self {
-        let encoded = |PairOutcomes { topic, partition, outcomes }| {
-            (topic, partition, [&outcomes.acknowledged, outcomes.failed(), outcomes.indeterminate()].map(Sequences::encode))
+    pub(super) fn of(
+        ProducerEntry {
+            group,
+            producer,
+            sent,
+            pairs,
+        }: ProducerEntry,
+    ) -> Self {
+        let encoded = |PairOutcomes {
+                           topic,
+                           partition,
+                           outcomes,
+                       }| {
+            (
+                topic,
+                partition,
+                [
+                    &outcomes.acknowledged,
+                    outcomes.failed(),
+                    outcomes.indeterminate(),
+                ]
+                .map(Sequences::encode),
+            )
         };
-        Self { group, index: producer, sent, pairs: pairs.into_iter().map(encoded).collect() }
+        Self {
+            group,
+            index: producer,
+            sent,
+            pairs: pairs.into_iter().map(encoded).collect(),
+        }
     }
 
     pub(super) fn into_entry(self) -> io::Result<ProducerEntry> {
@@ -136,10 +163,23 @@ impl ProducerReport {
                 *outcomes.indeterminate_mut() = Sequences::decode(&indeterminate)?;
             }
             // Consecutive pairs share the allocation of their topic's name.
-            let topic = pairs.last().map(|last| last.topic.clone()).filter(|last| *last == topic).unwrap_or(topic);
-            pairs.push(PairOutcomes { topic, partition, outcomes });
+            let topic = pairs
+                .last()
+                .map(|last| last.topic.clone())
+                .filter(|last| *last == topic)
+                .unwrap_or(topic);
+            pairs.push(PairOutcomes {
+                topic,
+                partition,
+                outcomes,
+            });
         }
-        Ok(ProducerEntry { group: self.group, producer: self.index, sent: self.sent, pairs })
+        Ok(ProducerEntry {
+            group: self.group,
+            producer: self.index,
+            sent: self.sent,
+            pairs,
+        })
     }
 }
 
@@ -164,17 +204,30 @@ impl Connection {
         let mut line = Vec::new();
         read_line(&mut stream, &mut line, SILENCE_MAX).await?;
         let greeting = super::last_line(&String::from_utf8_lossy(&line));
-        if greeting == GREETING { Ok(Self { name, stream }) } else { Err(OpenError::OtherVersion(greeting)) }
+        if greeting == GREETING {
+            Ok(Self { name, stream })
+        } else {
+            Err(OpenError::OtherVersion(greeting))
+        }
     }
 }
 
 /// A long line may take any time, as long as it makes progress.
-async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Vec<u8>, silence_max: Duration) -> io::Result<()> {
+async fn read_line(
+    reader: &mut (dyn AsyncBufRead + Send + Unpin),
+    line: &mut Vec<u8>,
+    silence_max: Duration,
+) -> io::Result<()> {
     line.clear();
     while line.last() != Some(&b'\n') {
         let silent = |_| io::Error::other(format!("no message for {} s", silence_max.as_secs()));
-        let bytes = timeout(silence_max, reader.fill_buf()).await.map_err(silent)??;
-        let chunk = bytes.split_inclusive(|byte| *byte == b'\n').next().ok_or_else(|| io::Error::other("the connection was closed"))?;
+        let bytes = timeout(silence_max, reader.fill_buf())
+            .await
+            .map_err(silent)??;
+        let chunk = bytes
+            .split_inclusive(|byte| *byte == b'\n')
+            .next()
+            .ok_or_else(|| io::Error::other("the connection was closed"))?;
         line.extend_from_slice(chunk);
         let length = chunk.len();
         reader.consume(length);
@@ -189,7 +242,9 @@ pub(super) async fn receive<T: DeserializeOwned>(
     silence_max: Duration,
 ) -> io::Result<T> {
     read_line(reader, line, silence_max).await?;
-    serde_json::from_slice(line).map_err(|_| io::Error::other("a message was invalid; both sides must be the same build of chaos"))
+    serde_json::from_slice(line).map_err(|_| {
+        io::Error::other("a message was invalid; both sides must be the same build of chaos")
+    })
 }
 
 pub(super) fn encode(message: &impl Serialize, buffer: &mut Vec<u8>) -> io::Result<()> {
@@ -199,7 +254,10 @@ pub(super) fn encode(message: &impl Serialize, buffer: &mut Vec<u8>) -> io::Resu
 }
 
 /// Sends and empties the buffer.
-pub(super) async fn send(writer: &mut (dyn AsyncWrite + Send + Unpin), buffer: &mut Vec<u8>) -> io::Result<()> {
+pub(super) async fn send(
+    writer: &mut (dyn AsyncWrite + Send + Unpin),
+    buffer: &mut Vec<u8>,
+) -> io::Result<()> {
     writer.write_all(buffer).await?;
     buffer.clear();
     writer.flush().await

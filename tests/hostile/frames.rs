@@ -7,7 +7,8 @@ use proptest::prelude::*;
 use super::samples::{self, Sample, metadata};
 use super::{lock_allocator, peak_bytes_of};
 
-/// Memory limit for decoding: a factor per frame byte (the codec's structs are larger than their wire form), plus a constant.
+/// Memory limit for decoding: a factor per frame byte (the codec's structs are larger than their
+/// wire form), plus a constant.
 const BYTES_PER_BYTE_MAX: usize = 48;
 const BYTES_OVERHEAD_MAX: usize = 64 * 1024;
 
@@ -17,7 +18,12 @@ fn decode_within_bounds(sample: &Sample, frame: Vec<u8>) -> bool {
     let frame = Bytes::from(frame);
     let mut is_decoded = false;
     let peak = peak_bytes_of(|| is_decoded = sample.decodes(frame.clone()));
-    assert!(peak <= limit, "{}: {peak} bytes for a frame of {}: {frame:?}", sample.what, frame.len());
+    assert!(
+        peak <= limit,
+        "{}: {peak} bytes for a frame of {}: {frame:?}",
+        sample.what,
+        frame.len()
+    );
     is_decoded
 }
 
@@ -25,10 +31,20 @@ fn decode_within_bounds(sample: &Sample, frame: Vec<u8>) -> bool {
 fn no_corrupt_count_causes_a_large_allocation() {
     let _lock = lock_allocator();
     // Huge counts as 32-bit and 16-bit lengths, as the largest varint, and as an overlong varint.
-    let counts: [&[u8]; 6] =
-        [&[0x7f, 0xff, 0xff, 0xff], &[0x00, 0x0f, 0xff, 0xff], &[0xff; 4], &[0x7f, 0xff], &[0xff, 0xff, 0xff, 0xff, 0x0f], &[0xff; 10]];
+    let counts: [&[u8]; 6] = [
+        &[0x7f, 0xff, 0xff, 0xff],
+        &[0x00, 0x0f, 0xff, 0xff],
+        &[0xff; 4],
+        &[0x7f, 0xff],
+        &[0xff, 0xff, 0xff, 0xff, 0x0f],
+        &[0xff; 10],
+    ];
     for sample in samples::all() {
-        assert!(decode_within_bounds(&sample, sample.frame.to_vec()), "{} is not well-formed", sample.what);
+        assert!(
+            decode_within_bounds(&sample, sample.frame.to_vec()),
+            "{} is not well-formed",
+            sample.what
+        );
         for at in 4..sample.frame.len() {
             for count in counts {
                 let mut over = sample.frame.to_vec();
@@ -38,7 +54,11 @@ fn no_corrupt_count_causes_a_large_allocation() {
                 let inserted = [&sample.frame[..at], count, &sample.frame[at..]].concat();
                 decode_within_bounds(&sample, inserted);
             }
-            assert!(!decode_within_bounds(&sample, sample.frame[..at].to_vec()), "{} is read when cut at {at}", sample.what);
+            assert!(
+                !decode_within_bounds(&sample, sample.frame[..at].to_vec()),
+                "{} is read when cut at {at}",
+                sample.what
+            );
         }
     }
 }
@@ -46,20 +66,27 @@ fn no_corrupt_count_causes_a_large_allocation() {
 #[test]
 fn a_large_valid_response_uses_proportional_memory() {
     let _lock = lock_allocator();
-    let sample = samples::all().into_iter().find(|sample| sample.what.ends_with("MetadataRequest version 13")).unwrap();
-    let frame = samples::frame_of::<kafka_protocol::messages::MetadataRequest>(7, 13, &metadata(20_000));
+    let sample = samples::all()
+        .into_iter()
+        .find(|sample| sample.what.ends_with("MetadataRequest version 13"))
+        .unwrap();
+    let frame =
+        samples::frame_of::<kafka_protocol::messages::MetadataRequest>(7, 13, &metadata(20_000));
     assert!(decode_within_bounds(&sample, frame.to_vec()));
 }
 
 const CASES: u32 = 400;
 
-// The property tests also hold the lock while generating values, because allocations are counted process-wide.
+// The property tests also hold the lock while generating values, because allocations are counted
+// process-wide.
 
 #[test]
 fn random_bytes_are_rejected_or_decoded_within_bounds() {
     let _lock = lock_allocator();
     let samples = samples::all();
-    proptest!(ProptestConfig::with_cases(CASES), |(bytes in prop::collection::vec(any::<u8>(), 0..300))| {
+    proptest!(ProptestConfig::with_cases(CASES), |(
+        bytes in prop::collection::vec(any::<u8>(), 0..300)
+    )| {
         for sample in &samples {
             decode_within_bounds(sample, bytes.clone());
         }
@@ -72,7 +99,9 @@ fn corrupt_responses_are_rejected_or_decoded_within_bounds() {
     let samples = samples::all();
     let index = any::<prop::sample::Index>;
     let changes = prop::collection::vec((index(), any::<u8>()), 1..12);
-    proptest!(ProptestConfig::with_cases(CASES), |(which in index(), changes in changes, cut in prop::option::of(index()))| {
+    proptest!(ProptestConfig::with_cases(CASES), |(
+        which in index(), changes in changes, cut in prop::option::of(index())
+    )| {
         let sample = which.get(&samples);
         let mut frame = sample.frame.to_vec();
         for (at, byte) in &changes {

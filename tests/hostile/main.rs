@@ -1,4 +1,5 @@
-//! Input from a hostile broker must not cause a panic, a hang, or memory use out of proportion to the frame.
+//! Input from a hostile broker must not cause a panic, a hang, or memory use out of proportion to
+//! the frame.
 //!
 //! This is a separate binary because it counts the allocations of the whole process.
 

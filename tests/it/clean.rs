@@ -9,7 +9,13 @@ use crate::program::{chaos, text};
 
 fn clean(tmpdir: &Path, arguments: &[&str]) -> String {
     let mut command = chaos(&[&["clean"], arguments].concat());
-    command.env("TMPDIR", tmpdir).env("XDG_STATE_HOME", tmpdir).env("DOCKER_HOST", format!("unix://{}/none.sock", tmpdir.display()));
+    command
+        .env("TMPDIR", tmpdir)
+        .env("XDG_STATE_HOME", tmpdir)
+        .env(
+            "DOCKER_HOST",
+            format!("unix://{}/none.sock", tmpdir.display()),
+        );
     text(&command.output().unwrap())
 }
 
@@ -22,7 +28,9 @@ fn temporary_files_are_removed_once_their_process_is_dead_even_without_an_engine
     let address = sockets.path().join("engine.sock");
     let engine = UnixListener::bind(&address).unwrap();
     let mut command = chaos(&["setup"]);
-    command.env("TMPDIR", tmpdir.path()).env("DOCKER_HOST", format!("unix://{}", address.display()));
+    command
+        .env("TMPDIR", tmpdir.path())
+        .env("DOCKER_HOST", format!("unix://{}", address.display()));
     let mut setup = command.stdout(Stdio::null()).spawn().unwrap();
     let (mut connection, _) = engine.accept().unwrap();
     connection.read_exact(&mut [0]).unwrap();

@@ -47,10 +47,28 @@ fn invalid_arguments_exit_with_2_and_name_the_problem() {
         (&[], "required"),
         (&["no-such.toml"], "cannot read the plan"),
         (&[plan, "--vary", "topic.orders.partitions"], "missing `=`"),
-        (&[plan, "--vary", "topic.oders.partitions=1,2"], "did you mean `orders`"),
-        (&[plan, "--vary", "topic.orders.partitions=1,0"], "tiny.toml with 0:"),
-        (&[plan, "--along", "phases.steady=1s,2s"], "--along must follow a --vary"),
-        (&[plan, "--vary", "topic.orders.partitions=1,2", "--repeat", "0"], "--repeat"),
+        (
+            &[plan, "--vary", "topic.oders.partitions=1,2"],
+            "did you mean `orders`",
+        ),
+        (
+            &[plan, "--vary", "topic.orders.partitions=1,0"],
+            "tiny.toml with 0:",
+        ),
+        (
+            &[plan, "--along", "phases.steady=1s,2s"],
+            "--along must follow a --vary",
+        ),
+        (
+            &[
+                plan,
+                "--vary",
+                "topic.orders.partitions=1,2",
+                "--repeat",
+                "0",
+            ],
+            "--repeat",
+        ),
         (&[plan, "--resume", empty], "cannot be used with"),
         (&["--resume", empty], "comparison.json is missing"),
         (&[empty], "one run cannot be compared"),
@@ -58,20 +76,49 @@ fn invalid_arguments_exit_with_2_and_name_the_problem() {
         (&[empty, "--vary", "seed=1,2"], "--vary requires a plan"),
         (&["--variant", "before"], "expected NAME=DIR,DIR"),
         (&[empty, "--kafka", "4.3.0"], "--kafka requires a plan"),
-        (&["--resume", empty, "--kafka", "4.3.0"], "--kafka requires a plan"),
-        (&["--variant", cell, "--kafka", "4.3.0"], "--kafka requires a plan"),
-        (&[plan, "--kafka", "4.3.0", "--vary", "cluster.kafka=3.9.2,4.3.0"], "both set the Kafka version"),
+        (
+            &["--resume", empty, "--kafka", "4.3.0"],
+            "--kafka requires a plan",
+        ),
+        (
+            &["--variant", cell, "--kafka", "4.3.0"],
+            "--kafka requires a plan",
+        ),
+        (
+            &[
+                plan,
+                "--kafka",
+                "4.3.0",
+                "--vary",
+                "cluster.kafka=3.9.2,4.3.0",
+            ],
+            "both set the Kafka version",
+        ),
         (&[plan, "--again"], "--resume"),
-        (&["--resume", empty, "--dry-run"], "comparison.json is missing"),
-        (&[plan, "--out", empty, "--vary", "seed=1,2"], "is not empty"),
+        (
+            &["--resume", empty, "--dry-run"],
+            "comparison.json is missing",
+        ),
+        (
+            &[plan, "--out", empty, "--vary", "seed=1,2"],
+            "is not empty",
+        ),
     ];
     for (arguments, expected) in rows {
         let arguments: Vec<&str> = ["compare"].iter().chain(arguments).copied().collect();
         let output = chaos(&arguments).output().unwrap();
         let printed = text(&output);
         // As in `chaos report`, an unreadable folder is an environment error.
-        let code = if expected == "is not the folder of a run" { 3 } else { 2 };
-        assert_eq!((output.status.code(), printed.contains(expected)), (Some(code), true), "{arguments:?} without {expected:?}: {printed}");
+        let code = if expected == "is not the folder of a run" {
+            3
+        } else {
+            2
+        };
+        assert_eq!(
+            (output.status.code(), printed.contains(expected)),
+            (Some(code), true),
+            "{arguments:?} without {expected:?}: {printed}"
+        );
     }
 }
 
@@ -79,13 +126,34 @@ fn invalid_arguments_exit_with_2_and_name_the_problem() {
 fn a_dry_run_prints_variants_order_and_time_and_starts_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let plan = write_plan(folder.path(), TINY);
-    let vary = ["--vary", "producers.*.config.\"linger.ms\"=0,5ms", "--along", "phases.recovery=1s,2s"];
-    let mut arguments = vec!["compare", plan.to_str().unwrap(), "--repeat", "3", "--seed", "5", "--dry-run"];
+    let vary = [
+        "--vary",
+        "producers.*.config.\"linger.ms\"=0,5ms",
+        "--along",
+        "phases.recovery=1s,2s",
+    ];
+    let mut arguments = vec![
+        "compare",
+        plan.to_str().unwrap(),
+        "--repeat",
+        "3",
+        "--seed",
+        "5",
+        "--dry-run",
+    ];
     arguments.extend(vary);
-    let output = chaos(&arguments).current_dir(folder.path()).env("DOCKER_HOST", "unix:///no-such.sock").output().unwrap();
+    let output = chaos(&arguments)
+        .current_dir(folder.path())
+        .env("DOCKER_HOST", "unix:///no-such.sock")
+        .output()
+        .unwrap();
     let printed = text(&output);
     assert_eq!(output.status.code(), Some(0), "{printed}");
-    for part in ["2 variants x 3 runs and 2 controls = 8 runs", "producers.*.config.\"linger.ms\" = 5ms, phases.recovery = 2s", "round 3"] {
+    for part in [
+        "2 variants x 3 runs and 2 controls = 8 runs",
+        "producers.*.config.\"linger.ms\" = 5ms, phases.recovery = 2s",
+        "round 3",
+    ] {
         assert!(printed.contains(part), "{part} is not in:\n{printed}");
     }
     assert!(!folder.path().join("results").exists());
@@ -95,13 +163,42 @@ fn a_dry_run_prints_variants_order_and_time_and_starts_nothing() {
 fn a_varied_version_and_existing_runs_override_the_version_from_the_environment() {
     let folder = tempfile::tempdir().unwrap();
     let plan = write_plan(folder.path(), TINY);
-    let with_env = |arguments: &[&str]| chaos(arguments).env("CHAOS_KAFKA", "3.9.2").output().unwrap();
-    let output = with_env(&["compare", plan.to_str().unwrap(), "--dry-run", "--vary", "cluster.kafka=4.0.2,4.3.0"]);
-    assert!(output.status.success() && !text(&output).contains("3.9.2"), "{}", text(&output));
-    let output = with_env(&["compare", plan.to_str().unwrap(), "--dry-run", "--vary", "seed=1,2"]);
-    assert!(output.status.success() && text(&output).contains("cluster.kafka = 3.9.2, seed = 2"), "{}", text(&output));
+    let with_env = |arguments: &[&str]| {
+        chaos(arguments)
+            .env("CHAOS_KAFKA", "3.9.2")
+            .output()
+            .unwrap()
+    };
+    let output = with_env(&[
+        "compare",
+        plan.to_str().unwrap(),
+        "--dry-run",
+        "--vary",
+        "cluster.kafka=4.0.2,4.3.0",
+    ]);
+    assert!(
+        output.status.success() && !text(&output).contains("3.9.2"),
+        "{}",
+        text(&output)
+    );
+    let output = with_env(&[
+        "compare",
+        plan.to_str().unwrap(),
+        "--dry-run",
+        "--vary",
+        "seed=1,2",
+    ]);
+    assert!(
+        output.status.success() && text(&output).contains("cluster.kafka = 3.9.2, seed = 2"),
+        "{}",
+        text(&output)
+    );
     let output = with_env(&["compare", "--resume", folder.path().to_str().unwrap()]);
-    assert!(text(&output).contains("comparison.json is missing"), "{}", text(&output));
+    assert!(
+        text(&output).contains("comparison.json is missing"),
+        "{}",
+        text(&output)
+    );
 }
 
 #[test]
@@ -109,12 +206,26 @@ fn without_a_container_engine_a_comparison_fails_and_leaves_no_folder() {
     let folder = tempfile::tempdir().unwrap();
     let plan = write_plan(folder.path(), TINY);
     let out = folder.path().join("out");
-    let output = chaos(&["compare", plan.to_str().unwrap(), "--vary", "seed=1,2", "--out", out.to_str().unwrap()])
-        .env("DOCKER_HOST", format!("unix://{}/no-such.sock", folder.path().display()))
-        .output()
-        .unwrap();
+    let output = chaos(&[
+        "compare",
+        plan.to_str().unwrap(),
+        "--vary",
+        "seed=1,2",
+        "--out",
+        out.to_str().unwrap(),
+    ])
+    .env(
+        "DOCKER_HOST",
+        format!("unix://{}/no-such.sock", folder.path().display()),
+    )
+    .output()
+    .unwrap();
     let printed = text(&output);
     assert_eq!(output.status.code(), Some(3), "{printed}");
-    assert!(printed.contains("run 1 of 14 (1, control) could not be completed") && printed.contains("no-such.sock"), "{printed}");
+    assert!(
+        printed.contains("run 1 of 14 (1, control) could not be completed")
+            && printed.contains("no-such.sock"),
+        "{printed}"
+    );
     assert!(!out.exists(), "a folder was left");
 }

@@ -1,4 +1,5 @@
-//! The figures of every stored run agree with its CSV files and `latency.hlog`, and its sentences with its figures.
+//! The figures of every stored run agree with its CSV files and `latency.hlog`, and its sentences
+//! with its figures.
 
 #[path = "../support/consistency.rs"]
 mod consistency;
@@ -24,19 +25,48 @@ use crate::released::{files, rewritten, runs_in, unpack};
 
 /// The paths below `tests/data` that have this ending, without it.
 pub(crate) fn stored(folder: &str, ending: &str) -> Vec<String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(folder);
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/data")
+        .join(folder);
     let paths = files(&root).into_keys();
-    paths.filter_map(|path| Some(path.strip_prefix(&root).ok()?.to_str()?.strip_suffix(ending)?.to_owned())).collect()
+    paths
+        .filter_map(|path| {
+            Some(
+                path.strip_prefix(&root)
+                    .ok()?
+                    .to_str()?
+                    .strip_suffix(ending)?
+                    .to_owned(),
+            )
+        })
+        .collect()
 }
 
-/// Returns the run's summary, and adds its contradictions. A run that was stored without its CSV files gets them from its events.
+/// Returns the run's summary, and adds its contradictions. A run that was stored without its CSV
+/// files gets them from its events.
 fn check(name: &str, run: &Path, violations: &mut Vec<String>) -> String {
     let written = (!run.join("seconds.csv").exists()).then(|| rewritten(run));
     let (json, summary) = replay(name, run, violations);
     // The figures of a feeder are details.
-    let details = || text(&chaos(&["report", "--details", "--no-html"]).arg(run).output().unwrap());
-    let figures = if summary.contains("\nThroughput ") { summary.clone() } else { details() };
-    invariants::assert_hold(name, written.as_ref().map_or(run, |folder| folder.path()), &json, &figures);
+    let details = || {
+        text(
+            &chaos(&["report", "--details", "--no-html"])
+                .arg(run)
+                .output()
+                .unwrap(),
+        )
+    };
+    let figures = if summary.contains("\nThroughput ") {
+        summary.clone()
+    } else {
+        details()
+    };
+    invariants::assert_hold(
+        name,
+        written.as_ref().map_or(run, |folder| folder.path()),
+        &json,
+        &figures,
+    );
     summary
 }
 
@@ -47,14 +77,31 @@ fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, Stri
     let summary = replay.text(false, false);
     assert!(!json.contains("plan_unreadable"), "{name}: {summary}");
     replay.write_page().unwrap();
-    let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"].as_array().unwrap().clone();
-    let repeated = problems.iter().enumerate().filter(|(at, problem)| problems[..*at].contains(problem));
-    violations.extend(repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])));
+    let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"]
+        .as_array()
+        .unwrap()
+        .clone();
+    let repeated = problems
+        .iter()
+        .enumerate()
+        .filter(|(at, problem)| problems[..*at].contains(problem));
+    violations.extend(
+        repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])),
+    );
     if problems.len() == 1 && summary.lines().count() > 20 {
         violations.push(format!("{name}: over 20 lines for one problem"));
     }
-    violations.extend(consistency::violations(run, &json, &summary).into_iter().map(|violation| format!("{name}: {violation}")));
-    violations.extend(Views::of(&replay).violations().into_iter().map(|violation| format!("{name}: {violation}")));
+    violations.extend(
+        consistency::violations(run, &json, &summary)
+            .into_iter()
+            .map(|violation| format!("{name}: {violation}")),
+    );
+    violations.extend(
+        Views::of(&replay)
+            .violations()
+            .into_iter()
+            .map(|violation| format!("{name}: {violation}")),
+    );
     (json, summary)
 }
 
@@ -69,7 +116,11 @@ fn the_runs_of_the_releases() {
     for archive in stored("released", ".tar.xz") {
         let folder = unpack(&archive);
         for run in runs_in(folder.path()) {
-            check(&format!("{archive}/{}", run.display()), &folder.path().join(run), &mut violations);
+            check(
+                &format!("{archive}/{}", run.display()),
+                &folder.path().join(run),
+                &mut violations,
+            );
             count += 1;
         }
     }
@@ -84,23 +135,44 @@ fn the_recordings_of_other_tests() {
     assert!(names.len() >= 62, "{names:?}");
     for name in names {
         let folder = tempfile::tempdir().unwrap();
-        fs::copy(format!("{}/tests/data/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR")), folder.path().join("facts.jsonl.gz")).unwrap();
+        fs::copy(
+            format!("{}/tests/data/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR")),
+            folder.path().join("facts.jsonl.gz"),
+        )
+        .unwrap();
         check(&name, folder.path(), &mut violations);
     }
     assert_none(&violations);
 }
 
-/// Unpacks a run below `tests/data`, and compresses its histories, which the archive holds as plain text.
+/// Unpacks a run below `tests/data`, and compresses its histories, which the archive holds as plain
+/// text.
 pub(crate) fn with_histories(name: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let archive = format!("{}/tests/data/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
     assert!(
-        Command::new("tar").args(["-xJf", &archive, "--strip-components=1"]).current_dir(&folder).status().unwrap().success(),
+        Command::new("tar")
+            .args(["-xJf", &archive, "--strip-components=1"])
+            .current_dir(&folder)
+            .status()
+            .unwrap()
+            .success(),
         "{name}"
     );
-    let files = Vec::from_iter(fs::read_dir(folder.path().join("apps")).into_iter().flatten().map(|entry| entry.unwrap().path()));
-    for plain in files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "jsonl")) {
-        let mut compressed = GzEncoder::new(File::create(plain.with_extension("jsonl.gz")).unwrap(), Compression::none());
+    let files = Vec::from_iter(
+        fs::read_dir(folder.path().join("apps"))
+            .into_iter()
+            .flatten()
+            .map(|entry| entry.unwrap().path()),
+    );
+    for plain in files.iter().filter(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "jsonl")
+    }) {
+        let mut compressed = GzEncoder::new(
+            File::create(plain.with_extension("jsonl.gz")).unwrap(),
+            Compression::none(),
+        );
         std::io::copy(&mut File::open(plain).unwrap(), &mut compressed).unwrap();
         compressed.finish().unwrap();
     }
@@ -131,7 +203,10 @@ fn the_drain_is_not_in_the_headline_of_a_load_test() {
         // 107,310 records in the baseline of 8 s, and 30,721 in the drain.
         ("max", "Throughput  13,414 records/s"),
         // The 7 records of the drain have a p99 of 8.20 ms.
-        ("fixed", "p99 76.4 ms, max 125 ms; end-to-end p99 76.7 ms in the baseline"),
+        (
+            "fixed",
+            "p99 76.4 ms, max 125 ms; end-to-end p99 76.7 ms in the baseline",
+        ),
     ] {
         let (_, summary) = replay(run, &loads.path().join(run), &mut Vec::new());
         assert!(summary.contains(expected), "{summary}");
@@ -154,8 +229,16 @@ fn views_with(folder: &Path, events: &str, change: impl Fn(&mut Value) -> bool) 
 }
 
 fn names_a_loss(views: &Views, effect: &str) -> [bool; 4] {
-    let is_listed = views.problems().iter().any(|problem| problem["kind"] == "lost");
-    [is_listed, views.summary.contains(effect), views.markdown.contains(effect), views.page.contains(effect)]
+    let is_listed = views
+        .problems()
+        .iter()
+        .any(|problem| problem["kind"] == "lost");
+    [
+        is_listed,
+        views.summary.contains(effect),
+        views.markdown.contains(effect),
+        views.page.contains(effect),
+    ]
 }
 
 #[test]
@@ -164,12 +247,23 @@ fn a_loss_of_a_flow_that_is_removed_from_the_events_is_in_no_view() {
     let events = fs::read_to_string(folder.path().join("facts.jsonl")).unwrap();
     let effect = "flume-memory lost 83 of 381 records";
     let lost_in_scorecard = |views: &Views| {
-        let apps = views.scorecard.as_ref().unwrap()["apps"].as_array().unwrap();
-        apps.iter().map(|app| app["lost"].as_u64().unwrap()).sum::<u64>()
+        let apps = views.scorecard.as_ref().unwrap()["apps"]
+            .as_array()
+            .unwrap();
+        apps.iter()
+            .map(|app| app["lost"].as_u64().unwrap())
+            .sum::<u64>()
     };
 
     let lossy = views_with(folder.path(), &events, |_| true);
-    assert_eq!((names_a_loss(&lossy, effect), lossy.junit.contains(effect), lost_in_scorecard(&lossy)), ([true; 4], true, 83));
+    assert_eq!(
+        (
+            names_a_loss(&lossy, effect),
+            lossy.junit.contains(effect),
+            lost_in_scorecard(&lossy)
+        ),
+        ([true; 4], true, 83)
+    );
     let whole = views_with(folder.path(), &events, |event| {
         if event["event"] == "flow" && event["counts"]["missing"] == 83 {
             event["counts"]["missing"] = 0.into();
@@ -179,21 +273,45 @@ fn a_loss_of_a_flow_that_is_removed_from_the_events_is_in_no_view() {
         }
         true
     });
-    assert_eq!((names_a_loss(&whole, effect), whole.junit.as_str(), lost_in_scorecard(&whole)), ([false; 4], "", 0));
-    assert!(whole.summary.starts_with("flume-kill pass"), "{}", whole.summary);
+    assert_eq!(
+        (
+            names_a_loss(&whole, effect),
+            whole.junit.as_str(),
+            lost_in_scorecard(&whole)
+        ),
+        ([false; 4], "", 0)
+    );
+    assert!(
+        whole.summary.starts_with("flume-kill pass"),
+        "{}",
+        whole.summary
+    );
 }
 
 #[test]
 fn a_loss_of_the_audit_that_is_removed_from_the_events_is_in_no_view() {
     let folder = tempfile::tempdir().unwrap();
-    let file = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/damage/power-loss.jsonl.gz")).unwrap();
+    let file = File::open(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/data/damage/power-loss.jsonl.gz"
+    ))
+    .unwrap();
     let events = std::io::read_to_string(GzDecoder::new(file)).unwrap();
-    assert_eq!(names_a_loss(&views_with(folder.path(), &events, |_| true), " were lost"), [true; 4]);
+    assert_eq!(
+        names_a_loss(&views_with(folder.path(), &events, |_| true), " were lost"),
+        [true; 4]
+    );
     let whole = views_with(folder.path(), &events, |event| {
         if event["fact"] == "audit_pair" {
             (event["lost"], event["found"]) = (0.into(), event["acknowledged"].clone());
         }
         event["fact"] != "lost_records"
     });
-    assert_eq!((names_a_loss(&whole, " were lost"), whole.junit.contains(" were lost")), ([false; 4], false));
+    assert_eq!(
+        (
+            names_a_loss(&whole, " were lost"),
+            whole.junit.contains(" were lost")
+        ),
+        ([false; 4], false)
+    );
 }

@@ -7,13 +7,22 @@ use crate::program::text;
 /// Checks a plan with a schema and compressed records, after these shell commands.
 fn check_after(setup: &str) -> (Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
-    let plan = "name = 'p'\ntopic = [{ name = 't', partitions = 1, replication = 1 }]\n[[producers]]\nname = 'g'\ntopics = ['t']\n\
-                rate = '1/s'\nrecord = { file = 'r.json.gz', avro = { schema = 's.avsc', id = 1 } }";
-    for (name, content) in [("p.toml", plan), ("s.avsc", r#"{"type":"int"}"#), ("r.json", "7")] {
+    let plan = "name = 'p'\ntopic = [{ name = 't', partitions = 1, replication = 1 \
+                }]\n[[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\nrecord = { file = \
+                'r.json.gz', avro = { schema = 's.avsc', id = 1 } }";
+    for (name, content) in [
+        ("p.toml", plan),
+        ("s.avsc", r#"{"type":"int"}"#),
+        ("r.json", "7"),
+    ] {
         std::fs::write(folder.path().join(name), content).unwrap();
     }
     let script = format!("gzip r.json; {setup}; exec \"$0\" plan check p.toml");
-    let output = Command::new("bash").args(["-c", &script, env!("CARGO_BIN_EXE_chaos")]).current_dir(&folder).output().unwrap();
+    let output = Command::new("bash")
+        .args(["-c", &script, env!("CARGO_BIN_EXE_chaos")])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
     (output.status.code(), text(&output))
 }
 
@@ -26,5 +35,10 @@ fn an_ignored_sigchld_does_not_hide_the_exit_status_of_a_child() {
 #[test]
 fn an_unusable_temporary_directory_is_named() {
     let (code, output) = check_after("export TMPDIR=missing");
-    assert!(code == Some(2) && output.contains("into the temporary directory missing: ") && output.contains("set TMPDIR"), "{output}");
+    assert!(
+        code == Some(2)
+            && output.contains("into the temporary directory missing: ")
+            && output.contains("set TMPDIR"),
+        "{output}"
+    );
 }

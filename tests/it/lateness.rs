@@ -14,9 +14,16 @@ const UNMET: &str = "expectation_not_met";
 /// An undamaged run with these reason codes and unmet expectations.
 fn run(codes: &[&str], unmet: &[&str]) -> Value {
     let zeros = |fields: &str| fields.split(' ').map(|field| (field, 0)).collect::<Value>();
-    let group = zeros("skipped reprocessed out_of_order truncated two_owners aborted_seen output_duplicated output_lost");
+    let group = zeros(
+        "skipped reprocessed out_of_order truncated two_owners aborted_seen output_duplicated \
+         output_lost",
+    );
     let mut expectations = vec![json!({ "text": "outage.hang == 0", "met": true })];
-    expectations.extend(unmet.iter().map(|text| json!({ "text": text, "met": false })));
+    expectations.extend(
+        unmet
+            .iter()
+            .map(|text| json!({ "text": text, "met": false })),
+    );
     json!({
         "reason_codes": codes,
         "expectations": expectations,
@@ -43,20 +50,56 @@ fn a_run_is_repeated_only_if_lateness_explains_every_reason() {
         (&["worker_clock"], &[], Lateness::OnTime),
         (&[LATE], &[], Lateness::OnlyProblem),
         (&[STALLED], &[], Lateness::OnlyProblem),
-        (&[LATE, STALLED, UNMET], &["latency.p99 < 50 ms"], Lateness::OnlyProblem),
-        (&[STALLED, UNMET], &["outage.max == 0 ms"], Lateness::OnlyProblem),
-        (&[LATE, UNMET], &["outage.max <= 2000 ms"], along_with(UNMET)),
-        (&[STALLED, UNMET], &["outage.max >= 2000 ms"], along_with(UNMET)),
+        (
+            &[LATE, STALLED, UNMET],
+            &["latency.p99 < 50 ms"],
+            Lateness::OnlyProblem,
+        ),
+        (
+            &[STALLED, UNMET],
+            &["outage.max == 0 ms"],
+            Lateness::OnlyProblem,
+        ),
+        (
+            &[LATE, UNMET],
+            &["outage.max <= 2000 ms"],
+            along_with(UNMET),
+        ),
+        (
+            &[STALLED, UNMET],
+            &["outage.max >= 2000 ms"],
+            along_with(UNMET),
+        ),
         (&[STALLED, UNMET], &["outage.hang == 0"], along_with(UNMET)),
-        (&[LATE, UNMET, UNMET], &["latency.p99 < 50 ms", "records.ok >= 100"], along_with(UNMET)),
+        (
+            &[LATE, UNMET, UNMET],
+            &["latency.p99 < 50 ms", "records.ok >= 100"],
+            along_with(UNMET),
+        ),
         (&[LATE, "not_recovered"], &[], along_with("not_recovered")),
         (&[LATE, "step_failed"], &[], along_with("step_failed")),
-        (&[LATE, "outcomes_missing"], &[], along_with("outcomes_missing")),
-        (&[LATE, "expectation_not_measured"], &[], along_with("expectation_not_measured")),
-        (&[LATE, "a_code_of_the_future"], &[], along_with("a_code_of_the_future")),
+        (
+            &[LATE, "outcomes_missing"],
+            &[],
+            along_with("outcomes_missing"),
+        ),
+        (
+            &[LATE, "expectation_not_measured"],
+            &[],
+            along_with("expectation_not_measured"),
+        ),
+        (
+            &[LATE, "a_code_of_the_future"],
+            &[],
+            along_with("a_code_of_the_future"),
+        ),
     ];
     for (codes, unmet, expected) in rows {
-        assert_eq!(judge(&run(codes, unmet), &[]), expected, "{codes:?} {unmet:?}");
+        assert_eq!(
+            judge(&run(codes, unmet), &[]),
+            expected,
+            "{codes:?} {unmet:?}"
+        );
     }
 }
 
@@ -67,12 +110,28 @@ fn damage_without_a_reason_code_prevents_a_repeat_unless_the_test_provokes_it() 
         ("/totals/indeterminate", json!(1), "records.indeterminate"),
         ("/audit/totals/lost", json!(1), "records.lost"),
         ("/audit/totals/duplicated", json!(1), "records.duplicated"),
-        ("/audit/totals/out_of_order", json!(1), "records.out-of-order"),
-        ("/audit/totals/failed_found", json!(1), "records.failed-found"),
+        (
+            "/audit/totals/out_of_order",
+            json!(1),
+            "records.out-of-order",
+        ),
+        (
+            "/audit/totals/failed_found",
+            json!(1),
+            "records.failed-found",
+        ),
         ("/audit/corrupt", json!(1), "records.corrupt"),
-        ("/audit/unread", json!([{ "topic": "orders" }]), "audit.unread"),
+        (
+            "/audit/unread",
+            json!([{ "topic": "orders" }]),
+            "audit.unread",
+        ),
         ("/consumer_groups/1/skipped", json!(1), "group.skipped"),
-        ("/transactions/writer/not_atomic", json!(1), "transactions.not-atomic"),
+        (
+            "/transactions/writer/not_atomic",
+            json!(1),
+            "transactions.not-atomic",
+        ),
         ("/apps/0/lost", json!(1), "app.lost"),
     ] {
         let mut damaged = run(&[LATE], &[]);

@@ -6,14 +6,30 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Licences that dependencies may have.
-const ALLOWED: [&str; 9] =
-    ["Apache-2.0", "Apache-2.0 WITH LLVM-exception", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MIT-0", "Unicode-3.0", "Zlib"];
+const ALLOWED: [&str; 9] = [
+    "Apache-2.0",
+    "Apache-2.0 WITH LLVM-exception",
+    "BSD-2-Clause",
+    "BSD-3-Clause",
+    "ISC",
+    "MIT",
+    "MIT-0",
+    "Unicode-3.0",
+    "Zlib",
+];
 
-/// Whether these licences satisfy an SPDX expression. `AND` binds more tightly than `OR`; a slash is a legacy `OR`.
+/// Whether these licences satisfy an SPDX expression. `AND` binds more tightly than `OR`; a slash
+/// is a legacy `OR`.
 fn is_allowed(expression: &str, allowed: &[&str]) -> bool {
-    let mut tokens = expression.replace('(', " ( ").replace(')', " ) ").replace('/', " OR ");
+    let mut tokens = expression
+        .replace('(', " ( ")
+        .replace(')', " ) ")
+        .replace('/', " OR ");
     tokens = tokens.replace(" WITH ", "\u{0}WITH\u{0}");
-    let tokens: Vec<String> = tokens.split_whitespace().map(|token| token.replace('\u{0}', " ")).collect();
+    let tokens: Vec<String> = tokens
+        .split_whitespace()
+        .map(|token| token.replace('\u{0}', " "))
+        .collect();
     let mut rest = tokens.as_slice();
     any_of(&mut rest, allowed).is_some_and(|fits| fits && rest.is_empty())
 }
@@ -51,7 +67,11 @@ fn one(rest: &mut &[String], allowed: &[&str]) -> Option<bool> {
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
-    printed.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
+    printed
+        .lines()
+        .find_map(|line| line.strip_prefix("host: "))
+        .unwrap()
+        .to_owned()
 }
 
 #[test]
@@ -76,28 +96,67 @@ fn expressions_follow_spdx_precedence() {
 
 #[test]
 fn every_dependency_has_an_allowed_licence() {
-    // Dependencies of other platforms and features are not downloaded, so they cannot be queried offline.
-    let features: Vec<&str> = [("librdkafka", cfg!(feature = "librdkafka")), ("zstd", cfg!(feature = "zstd"))]
-        .into_iter()
-        .filter(|(_, is_on)| *is_on)
-        .map(|(name, _)| name)
-        .collect();
+    // Dependencies of other platforms and features are not downloaded, so they cannot be queried
+    // offline.
+    let features: Vec<&str> = [
+        ("librdkafka", cfg!(feature = "librdkafka")),
+        ("zstd", cfg!(feature = "zstd")),
+    ]
+    .into_iter()
+    .filter(|(_, is_on)| *is_on)
+    .map(|(name, _)| name)
+    .collect();
     let features = features.join(",");
     let host = host();
-    let arguments = ["metadata", "--format-version", "1", "--offline", "--locked", "--features", &features, "--filter-platform", &host];
-    let output = Command::new(env!("CARGO")).args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let arguments = [
+        "metadata",
+        "--format-version",
+        "1",
+        "--offline",
+        "--locked",
+        "--features",
+        &features,
+        "--filter-platform",
+        &host,
+    ];
+    let output = Command::new(env!("CARGO"))
+        .args(arguments)
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
     let nodes = metadata["resolve"]["nodes"].as_array().unwrap();
-    let used: BTreeSet<&str> = nodes.iter().map(|node| node["id"].as_str().unwrap()).collect();
+    let used: BTreeSet<&str> = nodes
+        .iter()
+        .map(|node| node["id"].as_str().unwrap())
+        .collect();
     let packages = metadata["packages"].as_array().unwrap();
-    assert!(packages.len() > 100, "only {} packages: the list is broken", packages.len());
+    assert!(
+        packages.len() > 100,
+        "only {} packages: the list is broken",
+        packages.len()
+    );
     let mut rejected = Vec::new();
-    for package in packages.iter().filter(|package| used.contains(package["id"].as_str().unwrap())) {
+    for package in packages
+        .iter()
+        .filter(|package| used.contains(package["id"].as_str().unwrap()))
+    {
         let licence = package["license"].as_str().unwrap_or_default();
         if !is_allowed(licence, &ALLOWED) {
-            rejected.push(format!("{} {}: {licence}", package["name"], package["version"]));
+            rejected.push(format!(
+                "{} {}: {licence}",
+                package["name"], package["version"]
+            ));
         }
     }
-    assert!(rejected.is_empty(), "licences that tests/it/licences.rs does not allow:\n{}", rejected.join("\n"));
+    assert!(
+        rejected.is_empty(),
+        "licences that tests/it/licences.rs does not allow:\n{}",
+        rejected.join("\n")
+    );
 }

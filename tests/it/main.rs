@@ -1,9 +1,17 @@
-//! Integration tests that need no container engine: module structure, plans, the command line, recorded runs and pages.
+//! Integration tests that need no container engine: module structure, plans, the command line,
+//! recorded runs and pages.
 //!
-//! Tests that open pages need `CHAOS_TEST_BROWSER=1`, which `make test` sets. Tests on real brokers are in `tests/live`.
+//! Tests that open pages need `CHAOS_TEST_BROWSER=1`, which `make test` sets. Tests on real brokers
+//! are in `tests/live`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should say where")]
-#![allow(clippy::print_stderr, reason = "a test says what it waits for, and why it is skipped")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "a test that cannot go on should say where"
+)]
+#![allow(
+    clippy::print_stderr,
+    reason = "a test says what it waits for, and why it is skipped"
+)]
 
 mod apps;
 mod blind;

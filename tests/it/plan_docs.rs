@@ -9,7 +9,10 @@ fn page() -> String {
 
 /// The page's TOML blocks: a complete plan, followed by fragments that can be inserted into it.
 fn examples(page: &str) -> Vec<String> {
-    page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default().to_owned()).collect()
+    page.split("```toml\n")
+        .skip(1)
+        .map(|rest| rest.split("```").next().unwrap_or_default().to_owned())
+        .collect()
 }
 
 #[test]
@@ -43,8 +46,14 @@ fn the_actions_are_valid() {
     let down = "kill = { broker = 2 }\n\n[[step]]\nat = \"1s\"\n";
     let frozen = "pause = { broker = 2 }\n\n[[step]]\nat = \"1s\"\n";
     let cut_off = "disconnect = { broker = 2 }\n\n[[step]]\nat = \"1s\"\n";
-    let cells = page.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` |").map(|(cell, _)| cell));
-    let actions: Vec<&str> = cells.filter(|cell| cell.contains(" = {") && !cell.contains("...")).collect();
+    let cells = page.lines().filter_map(|line| {
+        line.strip_prefix("| `")?
+            .split_once("` |")
+            .map(|(cell, _)| cell)
+    });
+    let actions: Vec<&str> = cells
+        .filter(|cell| cell.contains(" = {") && !cell.contains("..."))
+        .collect();
     assert!(actions.len() >= 11, "{actions:?}");
     for action in actions {
         let before = if action.starts_with("start") {
@@ -66,15 +75,39 @@ fn the_actions_are_valid() {
 
 #[test]
 fn the_clients_page_has_the_librdkafka_table() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/clients.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/docs/reference/clients.md"
+    ))
+    .unwrap();
     let lines: Vec<&str> = page.lines().collect();
     let rows_after = |head: &str| -> Vec<&str> {
-        let start = lines.iter().position(|line| *line == head).unwrap_or_else(|| panic!("no table {head}"));
-        lines[start + 2..].iter().take_while(|line| line.starts_with('|')).copied().collect()
+        let start = lines
+            .iter()
+            .position(|line| *line == head)
+            .unwrap_or_else(|| panic!("no table {head}"));
+        lines[start + 2..]
+            .iter()
+            .take_while(|line| line.starts_with('|'))
+            .copied()
+            .collect()
     };
     let line = |cells: &[String]| format!("| {} |", cells.join(" | ")).replace("|  |", "| |");
     let expected: Vec<String> = librdkafka::table().iter().map(|row| line(row)).collect();
-    assert_eq!(rows_after("| property | librdkafka's | takes | |"), expected, "write:\n{}", expected.join("\n"));
-    let always: Vec<String> = librdkafka::ALWAYS.iter().map(|(key, value, why)| format!("| `{key}` | `{value}` | {why} |")).collect();
-    assert_eq!(rows_after("| librdkafka's | value | why |"), always, "write:\n{}", always.join("\n"));
+    assert_eq!(
+        rows_after("| property | librdkafka's | takes | |"),
+        expected,
+        "write:\n{}",
+        expected.join("\n")
+    );
+    let always: Vec<String> = librdkafka::ALWAYS
+        .iter()
+        .map(|(key, value, why)| format!("| `{key}` | `{value}` | {why} |"))
+        .collect();
+    assert_eq!(
+        rows_after("| librdkafka's | value | why |"),
+        always,
+        "write:\n{}",
+        always.join("\n")
+    );
 }

@@ -19,8 +19,14 @@ fn folder() -> PathBuf {
 }
 
 fn shipped() -> Vec<PathBuf> {
-    let mut files: Vec<PathBuf> = std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path()).collect();
-    files.retain(|file| file.extension().is_some_and(|extension| extension == "toml"));
+    let mut files: Vec<PathBuf> = std::fs::read_dir(folder())
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
+    files.retain(|file| {
+        file.extension()
+            .is_some_and(|extension| extension == "toml")
+    });
     files.sort();
     assert!(files.len() >= 7, "{files:?}");
     files
@@ -29,7 +35,8 @@ fn shipped() -> Vec<PathBuf> {
 #[test]
 fn shipped_plans_are_valid_described_and_short_enough() {
     for file in shipped() {
-        let checked = plan::read_file(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
+        let checked =
+            plan::read_file(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
         let plan = checked.plan;
         assert_eq!(
             checked.warnings.iter().count() > 0,
@@ -37,11 +44,25 @@ fn shipped_plans_are_valid_described_and_short_enough() {
             "{}",
             checked.warnings.render(false)
         );
-        assert_eq!(Some(plan.name.as_str()), file.file_stem().and_then(|stem| stem.to_str()), "the plan is named like its file");
-        assert!(!plan.about.is_empty() && !plan.expectations.is_empty(), "{}", plan.name);
+        assert_eq!(
+            Some(plan.name.as_str()),
+            file.file_stem().and_then(|stem| stem.to_str()),
+            "the plan is named like its file"
+        );
+        assert!(
+            !plan.about.is_empty() && !plan.expectations.is_empty(),
+            "{}",
+            plan.name
+        );
         let whole = plan.timeline().end_at.expected + CLUSTER_START;
         assert!(whole <= WHOLE_RUN_MAX, "{} takes {whole:?}", plan.name);
-        assert!(plan.source.text.starts_with("#:schema ./plan.schema.json\n"), "{} lacks its schema", plan.name);
+        assert!(
+            plan.source
+                .text
+                .starts_with("#:schema ./plan.schema.json\n"),
+            "{} lacks its schema",
+            plan.name
+        );
     }
 }
 
@@ -49,13 +70,19 @@ fn shipped_plans_are_valid_described_and_short_enough() {
 fn the_committed_schema_is_the_generated_one() {
     let committed = std::fs::read_to_string(folder().join("plan.schema.json")).unwrap();
     let committed: serde_json::Value = serde_json::from_str(&committed).unwrap();
-    assert!(committed == schema::schema(), "regenerate it with: cargo run -- plan schema > plans/plan.schema.json");
+    assert!(
+        committed == schema::schema(),
+        "regenerate it with: cargo run -- plan schema > plans/plan.schema.json"
+    );
 }
 
 #[test]
 fn the_committed_reference_is_the_generated_one() {
     let committed = std::fs::read_to_string(folder().join("../docs/reference/plan.md")).unwrap();
-    assert!(committed == reference::text(), "regenerate it with: cargo run -- plan reference > docs/reference/plan.md");
+    assert!(
+        committed == reference::text(),
+        "regenerate it with: cargo run -- plan reference > docs/reference/plan.md"
+    );
 }
 
 #[test]
@@ -64,7 +91,10 @@ fn shipped_plans_validate_against_the_schema() {
     for file in shipped() {
         let text = std::fs::read_to_string(&file).unwrap();
         let value: toml::Table = toml::from_str(&text).unwrap();
-        let problems: Vec<String> = validator.iter_errors(&serde_json::to_value(value).unwrap()).map(|error| error.to_string()).collect();
+        let problems: Vec<String> = validator
+            .iter_errors(&serde_json::to_value(value).unwrap())
+            .map(|error| error.to_string())
+            .collect();
         assert!(problems.is_empty(), "{}: {problems:?}", file.display());
     }
 }
@@ -77,11 +107,20 @@ fn the_schema_rejects_what_check_rejects() {
     let edits = [
         ("name = \"broker-kill\"", "nam = \"broker-kill\""),
         ("rate = \"10/s\"", "rate = \"10 per second\""),
-        ("rate = \"10/s\"", "rate = \"10/s\"\nclosed = { wait = \"4s\" }"),
+        (
+            "rate = \"10/s\"",
+            "rate = \"10/s\"\nclosed = { wait = \"4s\" }",
+        ),
         ("nodes = 3", "nodes = 3\nbrokers = 3"),
         ("warmup = \"5s\"", "warmup = 5"),
-        ("kill = { broker = 2 }", "kill = { broker = \"leader(orders/0)\" }"),
-        ("kill = { broker = 2 }", "kill = { broker = 2 }\nwait = { for = \"5s\" }"),
+        (
+            "kill = { broker = 2 }",
+            "kill = { broker = \"leader(orders/0)\" }",
+        ),
+        (
+            "kill = { broker = 2 }",
+            "kill = { broker = 2 }\nwait = { for = \"5s\" }",
+        ),
         ("kill = { broker = 2 }", ""),
         ("acks = 1", "aks = 1"),
         ("size = \"100 B\"", "size = 100"),
@@ -90,7 +129,13 @@ fn the_schema_rejects_what_check_rejects() {
         let text = base.replacen(from, to, 1);
         assert_ne!(text, base, "{from}");
         let value: toml::Table = toml::from_str(&text).unwrap();
-        assert!(!validator.is_valid(&serde_json::to_value(value).unwrap()), "the schema takes {to:?}");
-        assert!(plan::read("plan.toml", &text).is_err(), "check takes {to:?}");
+        assert!(
+            !validator.is_valid(&serde_json::to_value(value).unwrap()),
+            "the schema takes {to:?}"
+        );
+        assert!(
+            plan::read("plan.toml", &text).is_err(),
+            "check takes {to:?}"
+        );
     }
 }

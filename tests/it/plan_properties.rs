@@ -1,4 +1,5 @@
-//! Properties as people write them in a plan: other names and spellings, keys that the run sets, and broker and topic properties.
+//! Properties as people write them in a plan: other names and spellings, keys that the run sets,
+//! and broker and topic properties.
 
 use std::collections::BTreeMap;
 
@@ -18,52 +19,113 @@ fn checked(text: &str) -> Parsed {
 }
 
 pub(crate) fn joined(config: &BTreeMap<String, String>) -> String {
-    config.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
+    config
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn messages(text: &str) -> Vec<String> {
-    problems(text).iter().map(|problem| format!("{:?}: {}", problem.severity, problem.message)).collect()
+    problems(text)
+        .iter()
+        .map(|problem| format!("{:?}: {}", problem.severity, problem.message))
+        .collect()
 }
 
 #[test]
 fn a_plan_is_accepted_as_typed() {
     let text = AS_TYPED.replace("zstd", "Gzip");
     let Parsed { plan, warnings } = checked(&text);
-    assert_eq!((plan.name.as_str(), plan.cluster.kafka.as_str()), ("Rolling restart prod", "4.3.0"));
+    assert_eq!(
+        (plan.name.as_str(), plan.cluster.kafka.as_str()),
+        ("Rolling restart prod", "4.3.0")
+    );
     let group = &plan.producers[0];
-    assert!(matches!(group.load, Load::Open { rate_per_second: 10_000.0, .. }) && group.record.size_bytes == 1_000);
-    assert_eq!(joined(&group.config), "acks=all compression.type=gzip linger.ms=5 metadata.max.age.ms=5000");
-    assert_eq!((warnings.count(Severity::Warning), warnings.lines().len()), (0, 0));
+    assert!(
+        matches!(
+            group.load,
+            Load::Open {
+                rate_per_second: 10_000.0,
+                ..
+            }
+        ) && group.record.size_bytes == 1_000
+    );
+    assert_eq!(
+        joined(&group.config),
+        "acks=all compression.type=gzip linger.ms=5 metadata.max.age.ms=5000"
+    );
+    assert_eq!(
+        (warnings.count(Severity::Warning), warnings.lines().len()),
+        (0, 0)
+    );
     insta::assert_snapshot!(warnings, @r"
     note: plan.toml:17:1: `client.id` is ignored: it is derived from the group's `name`
     note: plan.toml:19:1: `key.serializer` is ignored: chaos generates the records; configure them with `record`
     ");
-    assert_eq!(checked(&text.replace("\"4.3\"", "\"3.9\"\nnetwork = \"HOST\"")).plan.cluster.kafka, "3.9.2");
-    assert_eq!(checked(&text.replace("prod\"", "Zu\u{308}rich\"")).plan.name, "Rolling restart Zu\u{308}rich");
+    assert_eq!(
+        checked(&text.replace("\"4.3\"", "\"3.9\"\nnetwork = \"HOST\""))
+            .plan
+            .cluster
+            .kafka,
+        "3.9.2"
+    );
+    assert_eq!(
+        checked(&text.replace("prod\"", "Zu\u{308}rich\""))
+            .plan
+            .name,
+        "Rolling restart Zu\u{308}rich"
+    );
     let validator = jsonschema::validator_for(&schema::schema()).unwrap();
     for text in [AS_TYPED, LIBRDKAFKA] {
-        validator.validate(&serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap()).unwrap();
+        validator
+            .validate(&serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap())
+            .unwrap();
     }
 }
 
 #[test]
 fn an_invalid_value_under_a_variable_name_is_ignored_as_in_the_release() {
-    let text = |config: &str| format!("name = 'p'\nproducers = []\ncluster.config = {{ {config}, KAFKA_NUM_PARTITIONS = 2 }}");
+    let text = |config: &str| {
+        format!(
+            "name = 'p'\nproducers = []\ncluster.config = {{ {config}, KAFKA_NUM_PARTITIONS = 2 }}"
+        )
+    };
     let Parsed { plan, warnings } = checked(&text("KAFKA_NUM_IO_THREADS = 'many'"));
     assert_eq!(joined(&plan.cluster.config), "num.partitions=2");
-    let warning = "`KAFKA_NUM_IO_THREADS` is ignored: `num.io.threads` must be a 32-bit integer of at least 1";
-    assert!(warnings.iter().any(|problem| problem.severity == Severity::Warning && problem.message == warning), "{warnings}");
+    let warning = "`KAFKA_NUM_IO_THREADS` is ignored: `num.io.threads` must be a 32-bit integer \
+                   of at least 1";
+    assert!(
+        warnings
+            .iter()
+            .any(|problem| problem.severity == Severity::Warning && problem.message == warning),
+        "{warnings}"
+    );
     assert!(plan::read("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
 }
 
 #[test]
 fn a_secret_under_a_variable_name_is_ignored_as_in_the_release_and_never_shown() {
-    for name in
-        ["KAFKA_SASL_JAAS_CONFIG", "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG", "KAFKA_SSL_KEYSTORE_KEY", "KAFKA_A_CLIENT_SECRET_B"]
-    {
-        let checked = checked(&format!("name = 'p'\nproducers = []\ncluster.config = {{ {name} = 'made-up' }}"));
-        let shown = format!("{} {:?} {}", checked.warnings, checked.plan.cluster.config, plan::show::to_json(&checked.plan));
-        assert!(shown.contains(&format!("`{name}` is ignored: a plan cannot set secrets")) && !shown.contains("made-up"), "{shown}");
+    for name in [
+        "KAFKA_SASL_JAAS_CONFIG",
+        "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG",
+        "KAFKA_SSL_KEYSTORE_KEY",
+        "KAFKA_A_CLIENT_SECRET_B",
+    ] {
+        let checked = checked(&format!(
+            "name = 'p'\nproducers = []\ncluster.config = {{ {name} = 'made-up' }}"
+        ));
+        let shown = format!(
+            "{} {:?} {}",
+            checked.warnings,
+            checked.plan.cluster.config,
+            plan::show::to_json(&checked.plan)
+        );
+        assert!(
+            shown.contains(&format!("`{name}` is ignored: a plan cannot set secrets"))
+                && !shown.contains("made-up"),
+            "{shown}"
+        );
     }
 }
 
@@ -78,49 +140,98 @@ fn broker_and_topic_properties_are_checked() {
     ");
     let Parsed { plan, warnings } = checked(&text.replace("\"10s\"", "10000, KAFKA_NODE_ID = 7"));
     assert_eq!(plan.cluster.config["broker.session.timeout.ms"], "3000");
-    assert!(!plan.cluster.config.contains_key("node.id") && warnings.to_string().contains("`node.id` is ignored"), "{warnings}");
+    assert!(
+        !plan.cluster.config.contains_key("node.id")
+            && warnings.to_string().contains("`node.id` is ignored"),
+        "{warnings}"
+    );
 }
 
 #[test]
 fn a_step_may_set_a_value_that_kafka_rejects() {
-    let text = BASE.replace(ROLLING, "config = { topic = 'orders', set = { retention.ms = '1h' } }");
-    assert_eq!(messages(&text), ["Warning: `retention.ms` must be an integer of at least -1"]);
+    let text = BASE.replace(
+        ROLLING,
+        "config = { topic = 'orders', set = { retention.ms = '1h' } }",
+    );
+    assert_eq!(
+        messages(&text),
+        ["Warning: `retention.ms` must be an integer of at least -1"]
+    );
 }
 
 #[test]
 fn min_insync_replicas_above_the_replication_factor_is_a_warning() {
-    let expected = "Warning: `min.insync.replicas` = 2, but a partition has only 1 replica, so Kafka requires only 1";
-    assert_eq!(messages(include_str!("../data/properties/min-isr.toml")), [expected]);
+    let expected = "Warning: `min.insync.replicas` = 2, but a partition has only 1 replica, so \
+                    Kafka requires only 1";
+    assert_eq!(
+        messages(include_str!("../data/properties/min-isr.toml")),
+        [expected]
+    );
 }
 
 #[test]
 fn client_security_is_compared_with_the_cluster() {
     for engine in ["native", "java", "librdkafka"] {
         let text = MATCHING.replace("rate =", &format!("engine = '{engine}', rate ="));
-        let with = |config: &str| messages(&text.replace("\"security.protocol\" = \"SASL_SSL\"", config));
+        let with =
+            |config: &str| messages(&text.replace("\"security.protocol\" = \"SASL_SSL\"", config));
         assert_eq!(messages(&text), [""; 0], "{engine}");
-        assert_eq!(with("security.protocol = 'sasl_ssl', sasl.mechanisms = 'plain'"), [""; 0], "{engine}");
-        assert_eq!(with("security.protocol = 'PLAINTEXT'"), ["Warning: `security.protocol` is ignored: the cluster uses SASL_SSL"]);
-        assert_eq!(with("sasl.password = 'made-up'"), ["Error: `sasl.password` cannot be set here"]);
+        assert_eq!(
+            with("security.protocol = 'sasl_ssl', sasl.mechanisms = 'plain'"),
+            [""; 0],
+            "{engine}"
+        );
+        assert_eq!(
+            with("security.protocol = 'PLAINTEXT'"),
+            ["Warning: `security.protocol` is ignored: the cluster uses SASL_SSL"]
+        );
+        assert_eq!(
+            with("sasl.password = 'made-up'"),
+            ["Error: `sasl.password` cannot be set here"]
+        );
     }
 }
 
 #[test]
 fn librdkafka_names_reach_librdkafka() {
-    let passed = |text: &str| joined(&translate(&checked(text).plan.producers[0].config).into_iter().collect());
+    let passed = |text: &str| {
+        joined(
+            &translate(&checked(text).plan.producers[0].config)
+                .into_iter()
+                .collect(),
+        )
+    };
     assert_eq!(passed(LIBRDKAFKA), "message.timeout.ms=3000");
     let own = LIBRDKAFKA.replace("message.timeout.ms", "batch.num.messages");
     assert_eq!(passed(&own), "batch.num.messages=3000");
-    assert_eq!(messages(&own.replace("3000", "0")), ["Error: `batch.num.messages` must be between 1 and 1000000"]);
-    assert_eq!(messages(&own.replace("\"librdkafka\"", "'java'")), ["Error: the java engine has no property `batch.num.messages`"]);
+    assert_eq!(
+        messages(&own.replace("3000", "0")),
+        ["Error: `batch.num.messages` must be between 1 and 1000000"]
+    );
+    assert_eq!(
+        messages(&own.replace("\"librdkafka\"", "'java'")),
+        ["Error: the java engine has no property `batch.num.messages`"]
+    );
 }
 
 #[test]
 fn two_spellings_of_a_property_are_a_warning_and_the_java_name_wins() {
-    for config in ["linger.ms = 1, KAFKA_LINGER_MS = 2", "KAFKA_LINGER_MS = 2, linger.ms = 1"] {
+    for config in [
+        "linger.ms = 1, KAFKA_LINGER_MS = 2",
+        "KAFKA_LINGER_MS = 2, linger.ms = 1",
+    ] {
         let text = BASE.replace("acks = \"all\"", config);
-        assert_eq!(joined(&checked(&text).plan.producers[0].config), "linger.ms=1");
-        assert_eq!(messages(&text), ["Warning: this value of `KAFKA_LINGER_MS` is ignored, because `linger.ms` sets the same property"]);
+        assert_eq!(
+            joined(&checked(&text).plan.producers[0].config),
+            "linger.ms=1"
+        );
+        assert_eq!(
+            messages(&text),
+            [
+                "Warning: this value of `KAFKA_LINGER_MS` is ignored, because `linger.ms` sets \
+                 the same property"
+            ]
+        );
     }
 }
 
@@ -135,9 +246,21 @@ fn a_varied_property_replaces_every_spelling() {
     ] {
         for name in ["linger.ms", "queue.buffering.max.ms"] {
             let change = Change::Vary(format!("producers.*.config.{name}=7"));
-            let variants = vary::variants("plan.toml", &BASE.replace("config = { acks = \"all\" }", config), &[change]).unwrap();
+            let variants = vary::variants(
+                "plan.toml",
+                &BASE.replace("config = { acks = \"all\" }", config),
+                &[change],
+            )
+            .unwrap();
             let Parsed { plan, warnings } = &variants[0].checked;
-            assert_eq!((joined(&plan.producers[0].config).as_str(), warnings.is_empty()), ("acks=1 linger.ms=7", true), "{config}");
+            assert_eq!(
+                (
+                    joined(&plan.producers[0].config).as_str(),
+                    warnings.is_empty()
+                ),
+                ("acks=1 linger.ms=7", true),
+                "{config}"
+            );
         }
     }
 }

@@ -11,7 +11,10 @@ const SECRET: &str = "made-up";
 const CONFIG: &str = "config = { acks = \"all\" }";
 
 fn assert_masked(output: &str) {
-    assert!(!output.contains(SECRET) && output.contains("***"), "{output}");
+    assert!(
+        !output.contains(SECRET) && output.contains("***"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -42,9 +45,23 @@ fn diagnostics_mask_secrets() {
 #[test]
 fn commands_mask_a_rejected_secret() {
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("p.toml"), BASE.replace("acks = \"all\"", "'ssl.keystore.password' = 'made-up'")).unwrap();
-    for command in ["plan check", "plan show --json", "run --dry-run", "run --dry-run --json", "compare --dry-run --vary seed=1,2"] {
-        let output = chaos(&command.split(' ').collect::<Vec<_>>()).arg("p.toml").current_dir(&folder).output().unwrap();
+    std::fs::write(
+        folder.path().join("p.toml"),
+        BASE.replace("acks = \"all\"", "'ssl.keystore.password' = 'made-up'"),
+    )
+    .unwrap();
+    for command in [
+        "plan check",
+        "plan show --json",
+        "run --dry-run",
+        "run --dry-run --json",
+        "compare --dry-run --vary seed=1,2",
+    ] {
+        let output = chaos(&command.split(' ').collect::<Vec<_>>())
+            .arg("p.toml")
+            .current_dir(&folder)
+            .output()
+            .unwrap();
         assert_eq!(output.status.code(), Some(2), "{command}");
         assert_masked(&text(&output));
     }
@@ -52,7 +69,8 @@ fn commands_mask_a_rejected_secret() {
 
 #[test]
 fn a_secret_cannot_be_varied() {
-    let variants = |argument: &str| vary::variants("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
+    let variants =
+        |argument: &str| vary::variants("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
     for argument in [
         "producers.*.config.\"ssl.key.password\"=made-up-1,made-up-2",
         "producers.*.config.\"ssl.key.password=made-up",
@@ -62,29 +80,57 @@ fn a_secret_cannot_be_varied() {
     ] {
         assert_masked(&variants(argument).unwrap_err().render(false));
     }
-    let plan = BASE.replace("\"steady\"", "\"password-resets\"") + "\n[cluster.security]\nprotocol = 'SASL_SSL'\nmechanism = 'PLAIN'";
-    for argument in
-        ["cluster.security.password.env=A,B", "cluster.security.password={env='A'},{file='b'}", "producers.password-resets.count=1,2"]
-    {
-        assert_eq!(vary::variants("plan.toml", &plan, &[Change::Vary(argument.to_owned())]).unwrap().len(), 2, "{argument}");
+    let plan = BASE.replace("\"steady\"", "\"password-resets\"")
+        + "\n[cluster.security]\nprotocol = 'SASL_SSL'\nmechanism = 'PLAIN'";
+    for argument in [
+        "cluster.security.password.env=A,B",
+        "cluster.security.password={env='A'},{file='b'}",
+        "producers.password-resets.count=1,2",
+    ] {
+        assert_eq!(
+            vary::variants("plan.toml", &plan, &[Change::Vary(argument.to_owned())])
+                .unwrap()
+                .len(),
+            2,
+            "{argument}"
+        );
     }
 }
 
 #[test]
 fn an_accepted_secret_reaches_only_the_broker() {
-    let text = BASE.replace("\"broker.session.timeout.ms\" = 9000", "'delegation.token.secret.key' = 'made-up'");
-    let text = text.replace("\"min.insync.replicas\" = 2", "'plugin.password' = 'made-up'");
-    let text = text + "[[step]]\nat = '90s'\nconfig = { broker = 2, set = { 'plugin.api.key' = 'made-up' } }";
+    let text = BASE.replace(
+        "\"broker.session.timeout.ms\" = 9000",
+        "'delegation.token.secret.key' = 'made-up'",
+    );
+    let text = text.replace(
+        "\"min.insync.replicas\" = 2",
+        "'plugin.password' = 'made-up'",
+    );
+    let text = text
+        + "[[step]]\nat = '90s'\nconfig = { broker = 2, set = { 'plugin.api.key' = 'made-up' } }";
     let checked = plan::read("plan.toml", &text).unwrap();
-    assert_eq!(checked.plan.cluster.config["delegation.token.secret.key"], SECRET);
+    assert_eq!(
+        checked.plan.cluster.config["delegation.token.secret.key"],
+        SECRET
+    );
     let manifest = manifest(&checked.plan);
-    for output in
-        [show::to_text(&checked.plan), show::to_json(&checked.plan).to_string(), checked.warnings.to_string(), format!("{manifest:?}")]
-    {
+    for output in [
+        show::to_text(&checked.plan),
+        show::to_json(&checked.plan).to_string(),
+        checked.warnings.to_string(),
+        format!("{manifest:?}"),
+    ] {
         assert_masked(&output);
     }
-    let error = manifest.variants("stored".as_ref()).unwrap_err().to_string();
-    assert!(error.contains("repeat the original command with --out stored"), "{error}");
+    let error = manifest
+        .variants("stored".as_ref())
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("repeat the original command with --out stored"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -97,5 +143,11 @@ fn a_secret_in_a_comment_does_not_prevent_resuming() {
 }
 
 fn manifest(plan: &plan::Scenario) -> Manifest {
-    Manifest::of(plan, &[], 2, None, &vary::variants("plan.toml", &plan.source.text, &[]).unwrap())
+    Manifest::of(
+        plan,
+        &[],
+        2,
+        None,
+        &vary::variants("plan.toml", &plan.source.text, &[]).unwrap(),
+    )
 }

@@ -1,6 +1,8 @@
-//! In every recording, a cause follows from its events: it stays if the plan and the names of the steps change, and goes with the events.
+//! In every recording, a cause follows from its events: it stays if the plan and the names of the
+//! steps change, and goes with the events.
 //!
-//! The tests over all recordings take minutes, so `make test` takes every fifth one. `make test-long` takes all.
+//! The tests over all recordings take minutes, so `make test` takes every fifth one.
+//! `make test-long` takes all.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -67,27 +69,66 @@ fn is_of_cluster(event: &Value) -> bool {
 }
 
 fn is_of_clients(event: &Value) -> bool {
-    ["app", "batch_error", "record_errors", "disconnected", "consumer_second"].iter().any(|kind| event["fact"] == *kind)
-        || ["evidence", "coordinator", "process", "poll_timeout", "joined", "assigned", "revoked", "session_expired", "sample"]
-            .iter()
-            .any(|kind| event["event"] == *kind)
+    [
+        "app",
+        "batch_error",
+        "record_errors",
+        "disconnected",
+        "consumer_second",
+    ]
+    .iter()
+    .any(|kind| event["fact"] == *kind)
+        || [
+            "evidence",
+            "coordinator",
+            "process",
+            "poll_timeout",
+            "joined",
+            "assigned",
+            "revoked",
+            "session_expired",
+            "sample",
+        ]
+        .iter()
+        .any(|kind| event["event"] == *kind)
 }
 
 /// Each recording with its name, as a run's directory.
 fn recordings() -> impl Iterator<Item = (String, TempDir)> {
-    let every = if std::env::var_os("CHAOS_TEST_ALL").is_some() { 1 } else { 5 };
+    let every = if std::env::var_os("CHAOS_TEST_ALL").is_some() {
+        1
+    } else {
+        5
+    };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data");
-    let names = |ending| stored("", ending).into_iter().filter(|name| !name.starts_with("released/")).enumerate();
+    let names = |ending| {
+        stored("", ending)
+            .into_iter()
+            .filter(|name| !name.starts_with("released/"))
+            .enumerate()
+    };
     // Only a few recordings have damage.
-    let is_taken = move |(at, name): &(usize, String)| at % every == 0 || name.starts_with("damage/") || name.starts_with("groups/");
+    let is_taken = move |(at, name): &(usize, String)| {
+        at % every == 0 || name.starts_with("damage/") || name.starts_with("groups/")
+    };
     let plain = names(".jsonl.gz").filter(is_taken).map(move |(_, name)| {
         let folder = tempfile::tempdir().unwrap();
-        fs::copy(root.join(format!("{name}.jsonl.gz")), folder.path().join("facts.jsonl.gz")).unwrap();
+        fs::copy(
+            root.join(format!("{name}.jsonl.gz")),
+            folder.path().join("facts.jsonl.gz"),
+        )
+        .unwrap();
         (name, folder)
     });
     plain.chain(names(".tar.xz").filter(is_taken).map(|(_, name)| {
         if name.starts_with("matrix/") {
-            (name.clone(), crate::matrix::unpack(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/{name}.tar.xz"))))
+            (
+                name.clone(),
+                crate::matrix::unpack(
+                    &Path::new(env!("CARGO_MANIFEST_DIR"))
+                        .join(format!("tests/data/{name}.tar.xz")),
+                ),
+            )
         } else {
             (name.clone(), with_histories(&name))
         }
@@ -95,38 +136,74 @@ fn recordings() -> impl Iterator<Item = (String, TempDir)> {
 }
 
 fn events(folder: &Path) -> Vec<Value> {
-    EventReader::open(folder).unwrap().map(|event| serde_json::to_value(event.unwrap()).unwrap()).collect()
+    EventReader::open(folder)
+        .unwrap()
+        .map(|event| serde_json::to_value(event.unwrap()).unwrap())
+        .collect()
 }
 
 /// Replaces the events of a run, and returns each client with each of its causes.
 fn causes(folder: &Path, events: impl Iterator<Item = Value>) -> BTreeSet<(String, String)> {
-    fs::write(folder.join("facts.jsonl"), String::from_iter(events.map(|event| event.to_string() + "\n"))).unwrap();
+    fs::write(
+        folder.join("facts.jsonl"),
+        String::from_iter(events.map(|event| event.to_string() + "\n")),
+    )
+    .unwrap();
     let run: Value = serde_json::from_str(&Replay::read(folder).unwrap().json().unwrap()).unwrap();
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let pair = |client: &Value, of: &Value| (client.as_str().unwrap_or_default().to_owned(), of["cause"].as_str().unwrap().to_owned());
-    let mut all = BTreeSet::from_iter(list(&run["damage"]).iter().map(|damage| pair(&damage["group"], damage)));
+    let pair = |client: &Value, of: &Value| {
+        (
+            client.as_str().unwrap_or_default().to_owned(),
+            of["cause"].as_str().unwrap().to_owned(),
+        )
+    };
+    let mut all = BTreeSet::from_iter(
+        list(&run["damage"])
+            .iter()
+            .map(|damage| pair(&damage["group"], damage)),
+    );
     for incident in list(&run["incidents"]) {
-        all.extend(list(&incident["clients"]).iter().map(|client| pair(&client["name"], client)));
-        all.extend(list(&incident["breakdown"]).iter().map(|part| pair(&incident["group"], part)));
+        all.extend(
+            list(&incident["clients"])
+                .iter()
+                .map(|client| pair(&client["name"], client)),
+        );
+        all.extend(
+            list(&incident["breakdown"])
+                .iter()
+                .map(|part| pair(&incident["group"], part)),
+        );
     }
     all
 }
 
-/// Removes the steps, and gives each client and topic the settings from which a cause could be guessed.
+/// Removes the steps, and gives each client and topic the settings from which a cause could be
+/// guessed.
 fn misleading(text: &str) -> String {
     let mut plan: Table = text.parse().unwrap();
     for key in ["step", "about", "expect"] {
         plan.remove(key);
     }
     let mut change = |list: &str, edit: &dyn Fn(&mut Table)| {
-        for one in plan.get_mut(list).into_iter().flat_map(|list| list.as_array_mut().unwrap()) {
+        for one in plan
+            .get_mut(list)
+            .into_iter()
+            .flat_map(|list| list.as_array_mut().unwrap())
+        {
             edit(one.as_table_mut().unwrap());
         }
     };
     let set = |entry: &mut Table, key: &str, value: toml::Value| {
-        entry.entry("config").or_insert(Table::new().into()).as_table_mut().unwrap().insert(key.to_owned(), value);
+        entry
+            .entry("config")
+            .or_insert(Table::new().into())
+            .as_table_mut()
+            .unwrap()
+            .insert(key.to_owned(), value);
     };
-    change("topic", &|topic| set(topic, "unclean.leader.election.enable", true.into()));
+    change("topic", &|topic| {
+        set(topic, "unclean.leader.election.enable", true.into())
+    });
     change("producers", &|group| {
         if !group.contains_key("transaction") {
             set(group, "enable.idempotence", false.into());
@@ -135,8 +212,17 @@ fn misleading(text: &str) -> String {
     });
     change("consumer-groups", &|group| {
         if !group.contains_key("output") {
-            let is_early = group.get("commit").and_then(toml::Value::as_str) == Some("before-processing");
-            group.insert("commit".to_owned(), if is_early { "sync" } else { "before-processing" }.into());
+            let is_early =
+                group.get("commit").and_then(toml::Value::as_str) == Some("before-processing");
+            group.insert(
+                "commit".to_owned(),
+                if is_early {
+                    "sync"
+                } else {
+                    "before-processing"
+                }
+                .into(),
+            );
         }
     });
     plan.to_string()
@@ -158,7 +244,11 @@ fn the_text_of_the_plan_and_the_names_of_its_steps_change_no_cause() {
                 && has_effects
                 && event["fact"] == "step_requested"
             {
-                event["action"] = json!(if action == "kill" { "power-loss".to_owned() } else { format!("other-{action}") });
+                event["action"] = json!(if action == "kill" {
+                    "power-loss".to_owned()
+                } else {
+                    format!("other-{action}")
+                });
             }
             event
         });
@@ -174,9 +264,16 @@ fn a_cause_goes_with_its_events() {
     for (name, folder) in recordings() {
         let events = events(folder.path());
         for (is_evidence, needing) in EVIDENCE {
-            let mut found = causes(folder.path(), events.iter().filter(|event| !is_evidence(event)).cloned());
+            let mut found = causes(
+                folder.path(),
+                events.iter().filter(|event| !is_evidence(event)).cloned(),
+            );
             found.retain(|(_, cause)| needing.contains(&cause.as_str()));
-            left.extend(found.into_iter().map(|(client, cause)| format!("{name}: {client} has {cause}")));
+            left.extend(
+                found
+                    .into_iter()
+                    .map(|(client, cause)| format!("{name}: {client} has {cause}")),
+            );
         }
     }
     assert!(left.is_empty(), "{}", left.join("\n"));

@@ -1,4 +1,5 @@
-//! The plans and results that the releases wrote (`tests/data/released`) keep their meaning. No cluster is needed.
+//! The plans and results that the releases wrote (`tests/data/released`) keep their meaning. No
+//! cluster is needed.
 
 mod collections;
 mod comparison;
@@ -25,20 +26,44 @@ use crate::program::{chaos, text};
 /// Unpacks an archive's only folder into a temporary one.
 pub(crate) fn unpack(name: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    let archive = format!("{}/tests/data/released/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
-    let output = Command::new("tar").args(["-xJf", &archive, "--strip-components=1"]).current_dir(&folder).output().unwrap();
-    assert!(output.status.success(), "cannot unpack {archive}: {}", text(&output));
+    let archive = format!(
+        "{}/tests/data/released/{name}.tar.xz",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let output = Command::new("tar")
+        .args(["-xJf", &archive, "--strip-components=1"])
+        .current_dir(&folder)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "cannot unpack {archive}: {}",
+        text(&output)
+    );
     folder
 }
 
-/// Runs `chaos` in a folder, without a container engine, so that a regression cannot start a cluster.
+/// Runs `chaos` in a folder, without a container engine, so that a regression cannot start a
+/// cluster.
 fn chaos_in(folder: &Path, arguments: &[&str]) -> Output {
-    chaos(arguments).current_dir(folder).env("DOCKER_HOST", format!("unix://{}/none.sock", folder.display())).output().unwrap()
+    chaos(arguments)
+        .current_dir(folder)
+        .env(
+            "DOCKER_HOST",
+            format!("unix://{}/none.sock", folder.display()),
+        )
+        .output()
+        .unwrap()
 }
 
 fn printed_json(folder: &Path, arguments: &[&str]) -> Value {
     let output = chaos_in(folder, arguments);
-    assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", text(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{arguments:?}: {}",
+        text(&output)
+    );
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
@@ -48,8 +73,18 @@ fn read_json(path: &Path) -> Value {
 
 /// The directories of the runs below a folder, relative to it.
 pub(crate) fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
-    let events = files(folder).into_keys().filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
-    events.map(|path| path.parent().unwrap().strip_prefix(folder).unwrap().to_owned()).collect()
+    let events = files(folder)
+        .into_keys()
+        .filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
+    events
+        .map(|path| {
+            path.parent()
+                .unwrap()
+                .strip_prefix(folder)
+                .unwrap()
+                .to_owned()
+        })
+        .collect()
 }
 
 /// Writes the events of a run into a new directory, as a live run does.
@@ -68,17 +103,27 @@ pub(crate) fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     if path.is_file() {
         return BTreeMap::from([(path.to_owned(), fs::read(path).unwrap())]);
     }
-    fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
+    fs::read_dir(path)
+        .unwrap()
+        .flat_map(|entry| files(&entry.unwrap().path()))
+        .collect()
 }
 
 /// Released notes that no longer apply, with their replacements.
 const REWORDED: [(&str, &str); 3] = [
     (" An idle application is not stalled.", ""),
-    ("records that were written without an acknowledgement", "records that may be copies"),
-    ("\"up to N\" counts records that may be copies.", "A flow counts duplicates without them."),
+    (
+        "records that were written without an acknowledgement",
+        "records that may be copies",
+    ),
+    (
+        "\"up to N\" counts records that may be copies.",
+        "A flow counts duplicates without them.",
+    ),
 ];
 
-/// The fields of `run.json` that the releases got wrong. `figures` checks them against the CSV files.
+/// The fields of `run.json` that the releases got wrong. `figures` checks them against the CSV
+/// files.
 const CORRECTED: [&str; 2] = ["traffic/records_per_second", "traffic/bytes_per_second"];
 
 /// The beginnings of the checks that no release had. They are left out where they pass.
@@ -90,7 +135,9 @@ fn is_added(text: &str) -> bool {
 
 fn remove_added_checks(run: &mut Value) {
     if let Some(checks) = run.get_mut("checks").and_then(Value::as_array_mut) {
-        checks.retain(|check| check["verdict"] != "PASS" || !is_added(check["name"].as_str().unwrap()));
+        checks.retain(|check| {
+            check["verdict"] != "PASS" || !is_added(check["name"].as_str().unwrap())
+        });
     }
 }
 
@@ -99,13 +146,25 @@ const THROUGHPUT: &str = "records.ok-per-second";
 
 /// Takes that metric out of a `compare.json`.
 fn remove_throughput(comparison: &mut Value) -> Vec<Value> {
-    comparison["figures"].as_array_mut().unwrap().extract_if(.., |figure| figure["name"]["metric"] == THROUGHPUT).collect()
+    comparison["figures"]
+        .as_array_mut()
+        .unwrap()
+        .extract_if(.., |figure| figure["name"]["metric"] == THROUGHPUT)
+        .collect()
 }
 
 /// The rows that show those fields, and the rows that no release had.
-const UNPINNED_ROWS: [&str; 6] = ["Throughput", "Latency", "With faults", "Errors", "Changed", "Also seen"];
+const UNPINNED_ROWS: [&str; 6] = [
+    "Throughput",
+    "Latency",
+    "With faults",
+    "Errors",
+    "Changed",
+    "Also seen",
+];
 
-/// A report without those rows, and without the end-to-end latency that stood in the row of the consumers.
+/// A report without those rows, and without the end-to-end latency that stood in the row of the
+/// consumers.
 fn without_corrected_rows(report: &str) -> String {
     let mut is_corrected = false;
     let mut is_in_errors = false;
@@ -116,10 +175,19 @@ fn without_corrected_rows(report: &str) -> String {
             is_in_errors = !line.ends_with(".\n");
             continue;
         }
-        let has_label = |label| line.starts_with(&format!("{label:<12}")) || line.starts_with(&format!("- **{label}:**"));
-        is_corrected = UNPINNED_ROWS.into_iter().any(has_label) || (is_corrected && line.starts_with(' '));
-        match line.split_once(", end-to-end p99 ").filter(|_| has_label("Consumers")) {
-            Some((before, after)) => kept.extend([before, &after[after.find([';', '\n']).unwrap()..]]),
+        let has_label = |label| {
+            line.starts_with(&format!("{label:<12}"))
+                || line.starts_with(&format!("- **{label}:**"))
+        };
+        is_corrected =
+            UNPINNED_ROWS.into_iter().any(has_label) || (is_corrected && line.starts_with(' '));
+        match line
+            .split_once(", end-to-end p99 ")
+            .filter(|_| has_label("Consumers"))
+        {
+            Some((before, after)) => {
+                kept.extend([before, &after[after.find([';', '\n']).unwrap()..]])
+            }
             None if is_corrected => {}
             None => kept.push_str(line),
         }
@@ -128,32 +196,58 @@ fn without_corrected_rows(report: &str) -> String {
 }
 
 fn comparable(stored: &str, found: &str) -> [String; 2] {
-    [&REWORDED.iter().fold(stored.to_owned(), |text, (old, new)| text.replace(old, new)), found].map(without_corrected_rows)
+    [
+        &REWORDED
+            .iter()
+            .fold(stored.to_owned(), |text, (old, new)| text.replace(old, new)),
+        found,
+    ]
+    .map(without_corrected_rows)
 }
 
-/// Asserts that `found` is the content of a stored file. A failure shows the first line that differs.
+/// Asserts that `found` is the content of a stored file. A failure shows the first line that
+/// differs.
 #[track_caller]
 fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
-    let stored = fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
+    let stored =
+        fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
     let [stored, found] = comparable(&stored, str::from_utf8(found.as_ref()).unwrap());
     let mut found_lines = found.split_inclusive('\n');
     for (index, line) in stored.split_inclusive('\n').enumerate() {
-        assert_eq!(found_lines.next(), Some(line), "{what}, line {}: the left is new, the right is stored", index + 1);
+        assert_eq!(
+            found_lines.next(),
+            Some(line),
+            "{what}, line {}: the left is new, the right is stored",
+            index + 1
+        );
     }
-    assert_eq!(found_lines.next(), None, "{what} has more lines than the stored file");
+    assert_eq!(
+        found_lines.next(),
+        None,
+        "{what} has more lines than the stored file"
+    );
 }
 
 /// Asserts that `found` has every field of `stored` with the same value; it may have more fields.
 ///
-/// A field whose path ends with an entry of `unpinned` need only exist. Integers are exact. Fractions agree to eight digits, because
-/// their last bits depend on the math library.
+/// A field whose path ends with an entry of `unpinned` need only exist. Integers are exact.
+/// Fractions agree to eight digits, because their last bits depend on the math library.
 fn assert_superset(path: &str, stored: &Value, found: &Value, unpinned: &[&str]) {
     match (stored, found) {
-        _ if unpinned.iter().any(|end| path.ends_with(&format!("/{end}"))) => {}
+        _ if unpinned
+            .iter()
+            .any(|end| path.ends_with(&format!("/{end}"))) => {}
         (Value::Object(stored), Value::Object(found)) => {
             for (key, value) in stored {
                 let path = format!("{path}/{key}");
-                assert_superset(&path, value, found.get(key).unwrap_or_else(|| panic!("{path} is missing")), unpinned);
+                assert_superset(
+                    &path,
+                    value,
+                    found
+                        .get(key)
+                        .unwrap_or_else(|| panic!("{path} is missing")),
+                    unpinned,
+                );
             }
         }
         (Value::Array(stored), Value::Array(found)) => {
@@ -165,7 +259,10 @@ fn assert_superset(path: &str, stored: &Value, found: &Value, unpinned: &[&str])
         _ if stored.is_f64() && found.is_f64() => {
             let stored = stored.as_f64().unwrap();
             let found = found.as_f64().unwrap();
-            assert!((found - stored).abs() <= stored.abs() * 1e-8, "{path} is {found}, was {stored}");
+            assert!(
+                (found - stored).abs() <= stored.abs() * 1e-8,
+                "{path} is {found}, was {stored}"
+            );
         }
         _ => assert_eq!(found, stored, "{path}"),
     }

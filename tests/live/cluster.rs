@@ -1,4 +1,5 @@
-//! Clusters on a real container engine: start, readiness, node operations, and removal without leftovers.
+//! Clusters on a real container engine: start, readiness, node operations, and removal without
+//! leftovers.
 
 pub(crate) mod ending;
 mod links;
@@ -15,7 +16,9 @@ pub(crate) const ONE_NODE: Layout = Layout::Combined { nodes: 1 };
 pub(crate) const THREE_NODES: Layout = Layout::Combined { nodes: 3 };
 
 pub(crate) async fn assert_nothing_left(run: &str) {
-    let left = inventory::of_run(&Daemon::connect().await.unwrap(), run).await.unwrap();
+    let left = inventory::of_run(&Daemon::connect().await.unwrap(), run)
+        .await
+        .unwrap();
     assert_eq!(left, inventory::RunObjects::default());
 }
 

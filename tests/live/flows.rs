@@ -1,4 +1,5 @@
-//! Templates on every engine, and a flow, a check, helpers and the steps that write records. The flow's processor is a built-in group.
+//! Templates on every engine, and a flow, a check, helpers and the steps that write records. The
+//! flow's processor is a built-in group.
 
 use serde_json::json;
 
@@ -30,25 +31,59 @@ async fn every_engine_sends_a_template_and_the_flow_accounts_for_each_input() {
     let _turn = support::turn(2).await;
     let producers = |engine| {
         format!(
-            "[[producers]]\nname = '{engine}'\nengine = '{engine}'\ntopics = ['orders']\nrate = '20/s'\nrecords = 80\nrecord = {RECORD}\n"
+            "[[producers]]\nname = '{engine}'\nengine = '{engine}'\ntopics = ['orders']\nrate = \
+             '20/s'\nrecords = 80\nrecord = {RECORD}\n"
         )
     };
     let plan = PLAN.to_owned() + &["native", "librdkafka", "java"].map(producers).concat();
-    repeats::until_on_time(&["records.foreign"], |_| checked(run_text_once(&plan, &["--allow-exec"]))).assert_passed();
+    repeats::until_on_time(&["records.foreign"], |_| {
+        checked(run_text_once(&plan, &["--allow-exec"]))
+    })
+    .assert_passed();
 }
 
 fn checked(results: Results) -> Results {
     let run = &results.run;
     let flow = &results.run["flows"][0];
-    assert_eq!([&run["totals"]["ok"], &run["audit"]["totals"]["found"]], [240, 240]);
-    assert_eq!(run["audit"]["foreign"], 7, "the steps write six repeated records and one tombstone");
-    let counts = ["inputs", "delivered", "missing", "duplicated", "repeated_inputs", "poison", "without_input"].map(|count| &flow[count]);
+    assert_eq!(
+        [&run["totals"]["ok"], &run["audit"]["totals"]["found"]],
+        [240, 240]
+    );
+    assert_eq!(
+        run["audit"]["foreign"], 7,
+        "the steps write six repeated records and one tombstone"
+    );
+    let counts = [
+        "inputs",
+        "delivered",
+        "missing",
+        "duplicated",
+        "repeated_inputs",
+        "poison",
+        "without_input",
+    ]
+    .map(|count| &flow[count]);
     assert_eq!(counts, [240, 240, 0, 6, 6, 1, 1], "{flow}");
-    let commands =
-        Vec::from_iter(run["commands"].as_array().unwrap().iter().map(|of| json!([of["name"], of["exit_code"], of["last_output"]])));
-    assert_eq!(json!(commands), json!([["count", 0, ["240"]], ["service", 143, ["up"]], ["driver", 0, ["done"]]]));
+    let commands = Vec::from_iter(
+        run["commands"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|of| json!([of["name"], of["exit_code"], of["last_output"]])),
+    );
+    assert_eq!(
+        json!(commands),
+        json!([
+            ["count", 0, ["240"]],
+            ["service", 143, ["up"]],
+            ["driver", 0, ["done"]]
+        ])
+    );
     for reader in run["consumers"].as_array().unwrap() {
-        assert!(reader["baseline"]["count"].as_u64() > Some(0), "the end-to-end latency needs the ID header: {reader}");
+        assert!(
+            reader["baseline"]["count"].as_u64() > Some(0),
+            "the end-to-end latency needs the ID header: {reader}"
+        );
     }
     results
 }

@@ -1,4 +1,5 @@
-//! The Java engine on real brokers: its metrics match the brokers' logs, and its container is always removed.
+//! The Java engine on real brokers: its metrics match the brokers' logs, and its container is
+//! always removed.
 
 use std::process::Command;
 
@@ -6,7 +7,8 @@ use crate::program::{KeptCluster, Running, leftovers, run_command, run_text_once
 use crate::results::{Results, has_written, requests_in_logs, run_json};
 use crate::support;
 
-/// The Java group in the plan of `kill`. It starts after the baseline, because a cold JVM could make the baseline late.
+/// The Java group in the plan of `kill`. It starts after the baseline, because a cold JVM could
+/// make the baseline late.
 pub(crate) const GROUP: &str = r#"
 [[producers]]
 name = "java"
@@ -47,27 +49,50 @@ steady = "120s"
     )
 }
 
-/// Asserts that the group's Metadata request count matches the brokers' logs, and that its process is measured.
+/// Asserts that the group's Metadata request count matches the brokers' logs, and that its process
+/// is measured.
 pub(crate) fn assert_counted(results: &Results) {
     let requests = &results.group("java")["metadata_requests"];
     let ours = requests["total"].as_u64().unwrap();
     let theirs: u64 = requests_in_logs(results, "java").values().sum();
     let outcomes = requests["by_outcome"].as_object().unwrap();
-    let cut_off: u64 = outcomes.iter().filter(|(outcome, _)| *outcome != "updated").map(|(_, count)| count.as_u64().unwrap()).sum();
-    assert!(theirs > 0 && theirs <= ours && ours <= theirs + cut_off, "brokers {theirs}, ours {ours}, of which {cut_off} cut off");
-    assert_eq!(requests["by_reason"]["unknown"], ours, "the client does not say why");
-    assert!(requests["request_bytes"].is_null(), "nor how large they are");
+    let cut_off: u64 = outcomes
+        .iter()
+        .filter(|(outcome, _)| *outcome != "updated")
+        .map(|(_, count)| count.as_u64().unwrap())
+        .sum();
+    assert!(
+        theirs > 0 && theirs <= ours && ours <= theirs + cut_off,
+        "brokers {theirs}, ours {ours}, of which {cut_off} cut off"
+    );
+    assert_eq!(
+        requests["by_reason"]["unknown"], ours,
+        "the client does not say why"
+    );
+    assert!(
+        requests["request_bytes"].is_null(),
+        "nor how large they are"
+    );
     let process = &results.group("java")["process"];
-    assert!(process["cpu_seconds"].as_f64().unwrap() > 0.5 && process["rss_bytes_max"].as_u64().unwrap() > 50 << 20, "{process}");
+    assert!(
+        process["cpu_seconds"].as_f64().unwrap() > 0.5
+            && process["rss_bytes_max"].as_u64().unwrap() > 50 << 20,
+        "{process}"
+    );
 }
 
-/// The driver is compiled against each version's `kafka-clients`, and reads log events that are not public API.
+/// The driver is compiled against each version's `kafka-clients`, and reads log events that are not
+/// public API.
 pub(crate) fn assert_works_with(kafka: &str) {
     let plan = plan("count = 2\nrate = \"20/s\"").replace("120s", "5s");
     let results = run_text_once(&plan, &["--kafka", kafka, "--request-log"]);
     results.assert_all_acknowledged("java");
     assert_counted(&results);
-    assert_eq!(results.run["versions"]["java"], kafka, "{}", results.run["versions"]);
+    assert_eq!(
+        results.run["versions"]["java"], kafka,
+        "{}",
+        results.run["versions"]
+    );
 }
 
 mod full {
@@ -86,7 +111,10 @@ mod full {
         assert!(leftovers(&run).contains(&clients));
         running.signal("KILL");
         running.end();
-        support::until("the clients' container is gone", || !leftovers(&run).contains(&clients)).await;
+        support::until("the clients' container is gone", || {
+            !leftovers(&run).contains(&clients)
+        })
+        .await;
         assert!(!leftovers(&run).is_empty(), "the cluster is kept");
     }
 
@@ -105,19 +133,39 @@ mod full {
             let clients = format!("chaos-{}-clients-java", run["run_id"].as_str().unwrap());
             assert!(leftovers(&run).contains(&clients), "{:?}", leftovers(&run));
             if code == 3 {
-                assert!(Command::new("docker").args(["kill", &clients]).status().unwrap().success());
+                assert!(
+                    Command::new("docker")
+                        .args(["kill", &clients])
+                        .status()
+                        .unwrap()
+                        .success()
+                );
             } else {
-                support::until("a producer has metadata", || has_written(&out, "facts.jsonl", "partition_count")).await;
+                support::until("a producer has metadata", || {
+                    has_written(&out, "facts.jsonl", "partition_count")
+                })
+                .await;
                 running.signal("INT");
             }
             let (status, _) = running.end();
             assert_eq!(status.code(), Some(code), "{ends}: {}", running.stderr);
-            assert_eq!(running.stderr.contains("the Java driver exited with code 137"), code == 3, "{}", running.stderr);
+            assert_eq!(
+                running
+                    .stderr
+                    .contains("the Java driver exited with code 137"),
+                code == 3,
+                "{}",
+                running.stderr
+            );
             assert_eq!(leftovers(&run), [""; 0], "{ends}");
             if code == 130 {
                 let run = run_json(&out);
                 let count = |name: &str| run["totals"][name].as_u64().unwrap();
-                assert!(count("sent") > 0 && count("sent") <= count("due"), "{}", run["totals"]);
+                assert!(
+                    count("sent") > 0 && count("sent") <= count("due"),
+                    "{}",
+                    run["totals"]
+                );
             }
         }
     }

@@ -1,10 +1,17 @@
-//! Tests on real brokers. `cargo test` leaves this binary out; `make test` skips modules named `full`, and `make test-full` adds them.
-//! `make test-kubernetes` runs the module `kubernetes`.
+//! Tests on real brokers. `cargo test` leaves this binary out; `make test` skips modules named
+//! `full`, and `make test-full` adds them. `make test-kubernetes` runs the module `kubernetes`.
 //!
-//! Tests run in parallel (see [`support::turn`]). They assert counts, order and cause, and wait on conditions. None of them skips itself.
+//! Tests run in parallel (see [`support::turn`]). They assert counts, order and cause, and wait on
+//! conditions. None of them skips itself.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should say where")]
-#![allow(clippy::print_stderr, reason = "a failed test shows what it waited for")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "a test that cannot go on should say where"
+)]
+#![allow(
+    clippy::print_stderr,
+    reason = "a failed test shows what it waited for"
+)]
 
 mod abandoned;
 mod apps;

@@ -1,4 +1,5 @@
-//! ACLs, bootstrap lists, an upgrade and ZooKeeper mode, each on one broker. `full` has the larger clusters.
+//! ACLs, bootstrap lists, an upgrade and ZooKeeper mode, each on one broker. `full` has the larger
+//! clusters.
 
 use crate::plans::{one_node, steps};
 use crate::program::{leftovers, run_text, run_text_once};
@@ -49,15 +50,34 @@ async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_aud
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let plan = DENIED.replace("CLOSED", &closed.local_addr().unwrap().to_string());
-    repeats::until_on_time(&["records.failed"], |_| with_denial_checked(run_text_once(&plan, &[]))).assert_passed();
+    repeats::until_on_time(&["records.failed"], |_| {
+        with_denial_checked(run_text_once(&plan, &[]))
+    })
+    .assert_passed();
 }
 
 fn with_denial_checked(results: Results) -> Results {
-    assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
+    assert_eq!(
+        details(&results, "acl")
+            .iter()
+            .filter(|detail| detail.ends_with("deny User:CN=chaos"))
+            .count(),
+        3
+    );
     let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
-    assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
-    let incident = named(&results.run["incidents"], "acl write on topic orders revoked");
-    assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
+    assert!(
+        !errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"),
+        "{errors:?}"
+    );
+    let incident = named(
+        &results.run["incidents"],
+        "acl write on topic orders revoked",
+    );
+    assert_eq!(
+        (incident["cause"].as_str(), incident["group"].as_str()),
+        (Some("not_authorized"), Some("denied")),
+        "{incident}"
+    );
     results.assert_all_acknowledged("other");
     results.assert_all_acknowledged("java");
     results
@@ -65,17 +85,31 @@ fn with_denial_checked(results: Results) -> Results {
 
 /// [`one_node`] on Kafka 3.9, with more `[cluster]` keys and these steps.
 fn on_kafka_3_9(cluster: &str, actions: &[&str]) -> String {
-    one_node("2s", &steps(actions.iter().copied())).replace("kafka = \"4.3.0\"\nnodes = 1", &format!("kafka = '3.9.2'\n{cluster}"))
+    one_node("2s", &steps(actions.iter().copied())).replace(
+        "kafka = \"4.3.0\"\nnodes = 1",
+        &format!("kafka = '3.9.2'\n{cluster}"),
+    )
 }
 
 #[tokio::test]
 async fn an_upgraded_node_keeps_its_records() {
     let _turn = support::turn(1).await;
-    let actions = ["upgrade = { kafka = '4.3.0', down = '0s' }", "feature = {}", "wait = { for = 'clients-recovered' }"];
+    let actions = [
+        "upgrade = { kafka = '4.3.0', down = '0s' }",
+        "feature = {}",
+        "wait = { for = 'clients-recovered' }",
+    ];
     let results = run_text(&on_kafka_3_9("nodes = 1", &actions), &[]);
     results.assert_passed();
-    assert_eq!(details(&results, "start"), ["node 1 supports metadata.version up to 30"]);
-    assert!(details(&results, "feature")[0].starts_with("metadata.version changed from 21 to 30"), "{}", results.stdout);
+    assert_eq!(
+        details(&results, "start"),
+        ["node 1 supports metadata.version up to 30"]
+    );
+    assert!(
+        details(&results, "feature")[0].starts_with("metadata.version changed from 21 to 30"),
+        "{}",
+        results.stdout
+    );
     results.assert_all_acknowledged("lone");
     audit::assert_nothing_lost(&results);
     assert_eq!(leftovers(&results.run), [""; 0]);
@@ -89,11 +123,20 @@ async fn changes_in_zookeeper_mode_are_read_from_the_znodes() {
         "add-partitions = { topic = 'orders', to = 3 }",
         "wait = { for = 'leader-of(orders/2)', is = 1 }",
     ];
-    let results = run_text(&on_kafka_3_9("metadata = 'zookeeper'\nbrokers = 1\ncontrollers = 1", &actions), &[]);
+    let results = run_text(
+        &on_kafka_3_9(
+            "metadata = 'zookeeper'\nbrokers = 1\ncontrollers = 1",
+            &actions,
+        ),
+        &[],
+    );
     results.assert_passed();
     let records = results.events(&["controller_record"]);
     for change in ["config", "partition_made"] {
-        assert!(records.iter().any(|record| record["change"] == change), "no {change} in {records:#?}");
+        assert!(
+            records.iter().any(|record| record["change"] == change),
+            "no {change} in {records:#?}"
+        );
     }
     results.assert_all_acknowledged("lone");
     audit::assert_nothing_lost(&results);

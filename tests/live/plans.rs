@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-/// Becomes `KAFKA_OPTS`. In a broker's first minute the optimising JIT compiler costs more CPU time than it saves.
+/// Becomes `KAFKA_OPTS`. In a broker's first minute the optimising JIT compiler costs more CPU time
+/// than it saves.
 pub(crate) const QUICK_JIT: (&str, &str) = ("opts", "-XX:TieredStopAtLevel=1");
 
-/// Broker settings of every test cluster, unless its plan sets them. Shipped plans run without them.
+/// Broker settings of every test cluster, unless its plan sets them. Shipped plans run without
+/// them.
 pub(crate) const LIGHT_BROKER: [(&str, &str); 5] = [
     QUICK_JIT,
     ("log.cleaner.dedupe.buffer.size", "2097152"),
@@ -41,15 +43,25 @@ pub(crate) fn shipped(name: &str) -> PathBuf {
 
 /// The experiments of a kind that test advice.
 pub(crate) fn experiments(kind: &str) -> Vec<toml::Value> {
-    include_str!("../data/advice.toml").parse::<toml::Table>().unwrap().remove(kind).unwrap().try_into().unwrap()
+    include_str!("../data/advice.toml")
+        .parse::<toml::Table>()
+        .unwrap()
+        .remove(kind)
+        .unwrap()
+        .try_into()
+        .unwrap()
 }
 
-/// The entries that `CHAOS_TEST_PLANS` names, else all. A name that matches none fails the test, so that a typo cannot pass.
+/// The entries that `CHAOS_TEST_PLANS` names, else all. A name that matches none fails the test, so
+/// that a typo cannot pass.
 pub(crate) fn selected<T>(mut all: Vec<T>, name_of: impl Fn(&T) -> &str) -> Vec<T> {
     if let Ok(names) = std::env::var("CHAOS_TEST_PLANS") {
         let names = Vec::from_iter(names.split_whitespace());
         for name in &names {
-            assert!(all.iter().any(|entry| name_of(entry) == *name), "CHAOS_TEST_PLANS names `{name}`, which this test does not run");
+            assert!(
+                all.iter().any(|entry| name_of(entry) == *name),
+                "CHAOS_TEST_PLANS names `{name}`, which this test does not run"
+            );
         }
         all.retain(|entry| names.contains(&name_of(entry)));
     }
@@ -59,7 +71,10 @@ pub(crate) fn selected<T>(mut all: Vec<T>, name_of: impl Fn(&T) -> &str) -> Vec<
 
 /// `[[step]]` tables that run these actions one after the other.
 pub(crate) fn steps<'a>(actions: impl IntoIterator<Item = &'a str>) -> String {
-    actions.into_iter().map(|action| format!("[[step]]\nat = \"0s\"\n{action}\n")).collect()
+    actions
+        .into_iter()
+        .map(|action| format!("[[step]]\nat = \"0s\"\n{action}\n"))
+        .collect()
 }
 
 /// A plan with one node under a small load. `more` is appended as further tables.

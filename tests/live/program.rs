@@ -1,4 +1,5 @@
-//! Runs the built program as a child process: streams its output, sends signals, and lists its leftovers.
+//! Runs the built program as a child process: streams its output, sends signals, and lists its
+//! leftovers.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -39,7 +40,12 @@ pub(crate) struct Running {
 }
 
 fn forward(stream: Stream, pipe: impl Read + Send + 'static, tx: Sender<(Stream, String)>) {
-    std::thread::spawn(move || BufReader::new(pipe).lines().map_while(Result::ok).try_for_each(|line| tx.send((stream, line))));
+    std::thread::spawn(move || {
+        BufReader::new(pipe)
+            .lines()
+            .map_while(Result::ok)
+            .try_for_each(|line| tx.send((stream, line)))
+    });
 }
 
 impl Running {
@@ -49,7 +55,11 @@ impl Running {
 
     /// Starts a command that is `chaos` or that execs it.
     pub(crate) fn of(command: &mut Command) -> Self {
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         let (tx, lines) = channel();
         forward(Stream::Out, child.stdout.take().unwrap(), tx.clone());
         forward(Stream::Error, child.stderr.take().unwrap(), tx);
@@ -67,7 +77,10 @@ impl Running {
 
     /// The next line of either stream; `None` once both are closed.
     fn next_line(&mut self) -> Result<Option<String>, RecvTimeoutError> {
-        let (stream, line) = match self.lines.recv_timeout(self.deadline.since(self.clock.now())) {
+        let (stream, line) = match self
+            .lines
+            .recv_timeout(self.deadline.since(self.clock.now()))
+        {
             Err(RecvTimeoutError::Disconnected) => return Ok(None),
             received => received?,
         };
@@ -138,8 +151,14 @@ pub(crate) struct KeptCluster(pub(crate) String);
 
 impl Drop for KeptCluster {
     fn drop(&mut self) {
-        let is_down = chaos(&["cluster", "down", &self.0]).status().is_ok_and(|status| status.success());
-        assert!(is_down || std::thread::panicking(), "the cluster {} is still there", self.0);
+        let is_down = chaos(&["cluster", "down", &self.0])
+            .status()
+            .is_ok_and(|status| status.success());
+        assert!(
+            is_down || std::thread::panicking(),
+            "the cluster {} is still there",
+            self.0
+        );
     }
 }
 
@@ -147,9 +166,16 @@ impl KeptCluster {
     /// The host address at which a node's container port is published.
     pub(crate) fn listener(&self, node: i32, port: &str) -> HostPort {
         let anchor = format!("chaos-{}-{node}-anchor", self.0);
-        let output = Command::new("docker").args(["port", &anchor, port]).output().unwrap();
+        let output = Command::new("docker")
+            .args(["port", &anchor, port])
+            .output()
+            .unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
-        let (host, port) = text.lines().next().and_then(|line| line.rsplit_once(':')).unwrap_or_else(|| panic!("{output:?}"));
+        let (host, port) = text
+            .lines()
+            .next()
+            .and_then(|line| line.rsplit_once(':'))
+            .unwrap_or_else(|| panic!("{output:?}"));
         HostPort::new(host, port.parse().unwrap())
     }
 }
@@ -158,19 +184,34 @@ impl KeptCluster {
 pub(crate) fn run_command(folder: &Path, plan: &str) -> (Command, PathBuf) {
     let plan = plans::write(folder, plan);
     let out = folder.join("out");
-    (chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]), out)
+    (
+        chaos(&[
+            "run",
+            plan.to_str().unwrap(),
+            "--out",
+            out.to_str().unwrap(),
+        ]),
+        out,
+    )
 }
 
 pub(crate) fn run_text(plan: &str, more: &[&str]) -> Results {
-    run_plan(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
+    run_plan(
+        &plans::write(tempfile::tempdir().unwrap().path(), plan),
+        more,
+    )
 }
 
 /// One attempt of [`run_text`], for tests that call [`repeats::until_on_time`] themselves.
 pub(crate) fn run_text_once(plan: &str, more: &[&str]) -> Results {
-    run_once(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
+    run_once(
+        &plans::write(tempfile::tempdir().unwrap().path(), plan),
+        more,
+    )
 }
 
-/// Runs a plan file unchanged. See [`repeats`] for when it is repeated; a run on a kept cluster never is.
+/// Runs a plan file unchanged. See [`repeats`] for when it is repeated; a run on a kept cluster
+/// never is.
 pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
     if more.contains(&"--keep") || more.contains(&"--reuse") {
         return run_once(plan, more);
@@ -189,7 +230,15 @@ pub(crate) fn run_at(priority: Priority, plan: &Path, more: &[&str]) -> Results 
     let out = folder.path().join("out");
     // A run that fails before its load has broker logs, but no results.
     folder.disable_cleanup(true);
-    let mut running = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more));
+    let mut running = Running::of(
+        chaos(&[
+            "run",
+            plan.to_str().unwrap(),
+            "--out",
+            out.to_str().unwrap(),
+        ])
+        .args(more),
+    );
     running.priority = priority;
     let results = running.results(&out);
     folder.disable_cleanup(false);
@@ -212,7 +261,10 @@ pub(crate) fn leftovers_at(host: &str, run: &Value) -> Vec<String> {
 }
 
 fn leftovers_by(docker: &dyn Fn() -> Command, run: &Value) -> Vec<String> {
-    let label = format!("label=io.kafka-chaos.run={}", run["run_id"].as_str().unwrap());
+    let label = format!(
+        "label=io.kafka-chaos.run={}",
+        run["run_id"].as_str().unwrap()
+    );
     let list = |arguments: &[&str]| {
         let output = docker().args(arguments).output().unwrap();
         assert!(output.status.success(), "docker {arguments:?}");
@@ -220,5 +272,9 @@ fn leftovers_by(docker: &dyn Fn() -> Command, run: &Value) -> Vec<String> {
     };
     let containers = list(&["ps", "-a", "--filter", &label, "--format", "{{.Names}}"]);
     let networks = list(&["network", "ls", "--filter", &label, "--format", "{{.Name}}"]);
-    containers.lines().chain(networks.lines()).map(str::to_owned).collect()
+    containers
+        .lines()
+        .chain(networks.lines())
+        .map(str::to_owned)
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! `metadata.max.age.ms` without faults: refreshes, the brokers' count of them, and when new partitions are discovered.
+//! `metadata.max.age.ms` without faults: refreshes, the brokers' count of them, and when new
+//! partitions are discovered.
 
 use serde_json::Value;
 
@@ -60,7 +61,11 @@ async fn refreshes_follow_max_age_and_growth_is_seen_at_the_next_one() {
 
 /// The events of one kind from one producer.
 fn of_producer(results: &Results, kind: &str, group: &str, producer: u32) -> Vec<Value> {
-    results.events(&[kind]).into_iter().filter(|event| event["group"] == group && event["producer"] == producer).collect()
+    results
+        .events(&[kind])
+        .into_iter()
+        .filter(|event| event["group"] == group && event["producer"] == producer)
+        .collect()
 }
 
 /// When a Metadata request was sent. Its event carries the time of the response.
@@ -68,14 +73,23 @@ fn sent_ms(request: &Value) -> f64 {
     time_ms(request) - request["round_trip_us"].as_f64().unwrap() / 1e3
 }
 
-/// The producers of `quick` refresh once per `max_age_ms`, those of `slow` never, and the brokers count exactly the same requests.
+/// The producers of `quick` refresh once per `max_age_ms`, those of `slow` never, and the brokers
+/// count exactly the same requests.
 pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
     for group in ["quick", "slow"] {
         let counted = requests_in_logs(results, group);
-        assert_eq!(results.group(group)["metadata_requests"]["total"], counted.values().sum::<u64>(), "{group}");
+        assert_eq!(
+            results.group(group)["metadata_requests"]["total"],
+            counted.values().sum::<u64>(),
+            "{group}"
+        );
         for producer in 0..3 {
             let requests = of_producer(results, "metadata_request", group, producer);
-            assert_eq!(requests.len() as u64, counted[&format!("{group}-{producer}")], "{requests:?}");
+            assert_eq!(
+                requests.len() as u64,
+                counted[&format!("{group}-{producer}")],
+                "{requests:?}"
+            );
             assert_eq!(requests[0]["reason"], "start");
             if group == "slow" {
                 assert_eq!(requests.len(), 1, "{requests:?}");
@@ -83,17 +97,31 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
             }
             // In a passing run, the generator never pauses for a second.
             let expired = max_age_ms - 1.0..max_age_ms + 1e3;
-            for pair in requests.windows(2).filter(|pair| pair[1]["outcome"] != "unanswered") {
-                // A refresh can reveal a new partition before its leader is ready. The rejected batch then causes another request.
+            for pair in requests
+                .windows(2)
+                .filter(|pair| pair[1]["outcome"] != "unanswered")
+            {
+                // A refresh can reveal a new partition before its leader is ready. The rejected
+                // batch then causes another request.
                 if pair[1]["reason"] == "produce_error" {
                     let errors = of_producer(results, "batch_error", group, producer);
-                    let is_cause = |error: &Value| error["partition"].as_u64() >= Some(3) && time_ms(error) <= time_ms(&pair[1]);
+                    let is_cause = |error: &Value| {
+                        error["partition"].as_u64() >= Some(3)
+                            && time_ms(error) <= time_ms(&pair[1])
+                    };
                     assert!(errors.iter().any(is_cause), "{pair:?}");
                     continue;
                 }
-                assert!(pair[1]["reason"] == "age" && expired.contains(&(sent_ms(&pair[1]) - time_ms(&pair[0]))), "{pair:?}");
+                assert!(
+                    pair[1]["reason"] == "age"
+                        && expired.contains(&(sent_ms(&pair[1]) - time_ms(&pair[0]))),
+                    "{pair:?}"
+                );
             }
-            assert!(results.phase_ms("drain") - time_ms(requests.last().unwrap()) < expired.end, "refreshes stopped: {requests:?}");
+            assert!(
+                results.phase_ms("drain") - time_ms(requests.last().unwrap()) < expired.end,
+                "refreshes stopped: {requests:?}"
+            );
         }
     }
     // Only requests in flight at the end of the run are cut off: one per node, and a long poll.
@@ -104,14 +132,29 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
 pub(crate) fn assert_growth(results: &Results) {
     let step = results.step("add-partitions");
     for producer in 0..3 {
-        let grown = |group| of_producer(results, "partition_count", group, producer).into_iter().find(|event| event["to"] == 6);
+        let grown = |group| {
+            of_producer(results, "partition_count", group, producer)
+                .into_iter()
+                .find(|event| event["to"] == 6)
+        };
         let requests = of_producer(results, "metadata_request", "quick", producer);
-        let next = requests.iter().find(|request| sent_ms(request) > number(&step, "observed_ms")).unwrap();
+        let next = requests
+            .iter()
+            .find(|request| sent_ms(request) > number(&step, "observed_ms"))
+            .unwrap();
         let seen = grown("quick").unwrap();
-        assert!((number(&step, "requested_ms")..=time_ms(next)).contains(&time_ms(&seen)), "{seen} after {next}");
+        assert!(
+            (number(&step, "requested_ms")..=time_ms(next)).contains(&time_ms(&seen)),
+            "{seen} after {next}"
+        );
         assert_eq!((&seen["reason"], grown("slow")), (&"age".into(), None));
     }
-    let used =
-        |group| results.rows_with("seconds.csv", "group", group).iter().filter_map(|row| row["partitions_used_max"].parse().ok()).max();
+    let used = |group| {
+        results
+            .rows_with("seconds.csv", "group", group)
+            .iter()
+            .filter_map(|row| row["partitions_used_max"].parse().ok())
+            .max()
+    };
     assert_eq!((used("quick"), used("slow")), (Some(6), Some(3)));
 }

@@ -11,13 +11,18 @@ pub(crate) type Row = BTreeMap<String, String>;
 
 /// A numeric cell.
 pub(crate) fn number(row: &Row, column: &str) -> f64 {
-    row[column].parse().unwrap_or_else(|_| panic!("{column} is not a number in {row:?}"))
+    row[column]
+        .parse()
+        .unwrap_or_else(|_| panic!("{column} is not a number in {row:?}"))
 }
 
 /// The item with this name in a list of `run.json`.
 #[track_caller]
 pub(crate) fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
-    let Some(item) = list.as_array().and_then(|items| items.iter().find(|item| item["name"] == name)) else {
+    let Some(item) = list
+        .as_array()
+        .and_then(|items| items.iter().find(|item| item["name"] == name))
+    else {
         panic!("no {name} in {list}");
     };
     item
@@ -31,15 +36,22 @@ pub(crate) fn time_ms(event: &Value) -> f64 {
 /// The `run.json` of a run, which may still be in progress.
 pub(crate) fn run_json(folder: &Path) -> Value {
     let text = std::fs::read_to_string(folder.join("run.json"));
-    serde_json::from_str(&text.unwrap_or_else(|error| panic!("no run.json in {}: {error}", folder.display()))).unwrap()
+    serde_json::from_str(
+        &text.unwrap_or_else(|error| panic!("no run.json in {}: {error}", folder.display())),
+    )
+    .unwrap()
 }
 
 /// The events of these kinds that a run has written so far, in order.
 pub(crate) fn events(folder: &Path, kinds: &[&str]) -> Vec<Value> {
     let text = std::fs::read_to_string(folder.join("facts.jsonl")).unwrap();
-    let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    let lines = text
+        .split_inclusive('\n')
+        .filter(|line| line.ends_with('\n'));
     let events = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
-    events.filter(|event| kinds.contains(&event["fact"].as_str().unwrap())).collect()
+    events
+        .filter(|event| kinds.contains(&event["fact"].as_str().unwrap()))
+        .collect()
 }
 
 /// Whether a file of a run in progress contains this text yet.
@@ -62,7 +74,14 @@ pub(crate) struct Results {
 
 impl Results {
     pub(crate) fn of(folder: &Path, code: Option<i32>, stdout: String, stderr: String) -> Self {
-        Self { run: run_json(folder), folder: folder.to_path_buf(), code, stdout, stderr, owned: None }
+        Self {
+            run: run_json(folder),
+            folder: folder.to_path_buf(),
+            code,
+            stdout,
+            stderr,
+            owned: None,
+        }
     }
 
     /// Removes `folder` when the results are dropped, unless the test fails.
@@ -77,7 +96,10 @@ impl Results {
     }
 
     pub(crate) fn rows_with(&self, file: &str, column: &str, value: &str) -> Vec<Row> {
-        self.rows(file).into_iter().filter(|row| row[column] == value).collect()
+        self.rows(file)
+            .into_iter()
+            .filter(|row| row[column] == value)
+            .collect()
     }
 
     pub(crate) fn step(&self, action: &str) -> Row {
@@ -91,7 +113,12 @@ impl Results {
 
     /// When a phase began.
     pub(crate) fn phase_ms(&self, phase: &str) -> f64 {
-        time_ms(self.events(&["phase_started"]).iter().find(|event| event["phase"] == phase).unwrap())
+        time_ms(
+            self.events(&["phase_started"])
+                .iter()
+                .find(|event| event["phase"] == phase)
+                .unwrap(),
+        )
     }
 
     pub(crate) fn group(&self, name: &str) -> &Value {
@@ -101,7 +128,10 @@ impl Results {
     /// The layer analysis of a step in `run.json`.
     pub(crate) fn layers_of(&self, step: &Row) -> &Value {
         let layers = self.run["layers"].as_array().unwrap();
-        layers.iter().find(|layers| layers["step"] == number(step, "step")).unwrap_or_else(|| panic!("{step:?} is not in {layers:?}"))
+        layers
+            .iter()
+            .find(|layers| layers["step"] == number(step, "step"))
+            .unwrap_or_else(|| panic!("{step:?} is not in {layers:?}"))
     }
 
     /// The text of a file.
@@ -112,7 +142,12 @@ impl Results {
     /// The run ended with exactly this verdict and exit code.
     #[track_caller]
     pub(crate) fn assert_verdict(&self, verdict: &str, code: i32) {
-        assert_eq!((self.run["verdict"].as_str(), self.code), (Some(verdict), Some(code)), "{}", self.run["reasons"]);
+        assert_eq!(
+            (self.run["verdict"].as_str(), self.code),
+            (Some(verdict), Some(code)),
+            "{}",
+            self.run["reasons"]
+        );
     }
 
     #[track_caller]
@@ -120,16 +155,39 @@ impl Results {
         self.assert_verdict("PASS", 0);
     }
 
-    /// Every record of a group was acknowledged, and `seconds.csv` adds up to the counts in `run.json`.
+    /// Every record of a group was acknowledged, and `seconds.csv` adds up to the counts in
+    /// `run.json`.
     pub(crate) fn assert_all_acknowledged(&self, name: &str) {
-        let (group, seconds) = (self.group(name), self.rows_with("seconds.csv", "group", name));
-        let sum = |column: &str| seconds.iter().map(|row| row[column].parse::<u64>().unwrap()).sum::<u64>();
+        let (group, seconds) = (
+            self.group(name),
+            self.rows_with("seconds.csv", "group", name),
+        );
+        let sum = |column: &str| {
+            seconds
+                .iter()
+                .map(|row| row[column].parse::<u64>().unwrap())
+                .sum::<u64>()
+        };
         let due = sum("due");
         assert!(due > 0, "{name}");
-        for (count, expected) in [("due", due), ("sent", due), ("ok", due), ("failed", 0), ("indeterminate", 0)] {
-            assert_eq!((group["totals"][count].as_u64(), sum(count)), (Some(expected), expected), "{count} of {name}");
+        for (count, expected) in [
+            ("due", due),
+            ("sent", due),
+            ("ok", due),
+            ("failed", 0),
+            ("indeterminate", 0),
+        ] {
+            assert_eq!(
+                (group["totals"][count].as_u64(), sum(count)),
+                (Some(expected), expected),
+                "{count} of {name}"
+            );
         }
-        assert_eq!(group["metadata_requests"]["total"], sum("metadata_requests"), "{name}");
+        assert_eq!(
+            group["metadata_requests"]["total"],
+            sum("metadata_requests"),
+            "{name}"
+        );
     }
 }
 
@@ -146,9 +204,17 @@ impl Drop for Results {
 /// Metadata requests by client ID, from the brokers' request logs.
 pub(crate) fn requests_in_logs(results: &Results, group: &str) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
-    for row in results.rows("requests.csv").into_iter().filter(|row| row["request"] == "METADATA") {
-        if row["client"].strip_prefix(group).is_some_and(|rest| rest.starts_with('-')) {
-            *counts.entry(row["client"].clone()).or_default() += row["count"].parse::<u64>().unwrap();
+    for row in results
+        .rows("requests.csv")
+        .into_iter()
+        .filter(|row| row["request"] == "METADATA")
+    {
+        if row["client"]
+            .strip_prefix(group)
+            .is_some_and(|rest| rest.starts_with('-'))
+        {
+            *counts.entry(row["client"].clone()).or_default() +=
+                row["count"].parse::<u64>().unwrap();
         }
     }
     counts

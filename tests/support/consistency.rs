@@ -1,4 +1,5 @@
-//! What must hold between the sentences, the counts and the formats of any run's result. It reads only what `chaos report` writes.
+//! What must hold between the sentences, the counts and the formats of any run's result. It reads
+//! only what `chaos report` writes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,8 +10,18 @@ use serde_json::Value;
 const NEAR_MS: i64 = 5_000;
 
 /// The ends of the names of fields that are lengths of time.
-const DURATIONS: [&str; 10] =
-    ["duration_ms", "outage_ms", "pause_ms", "rebalance_ms", "blocked_ms", "catch_up_ms", "for_ms", "took_ms", "cached_ms", "first_use_ms"];
+const DURATIONS: [&str; 10] = [
+    "duration_ms",
+    "outage_ms",
+    "pause_ms",
+    "rebalance_ms",
+    "blocked_ms",
+    "catch_up_ms",
+    "for_ms",
+    "took_ms",
+    "cached_ms",
+    "first_use_ms",
+];
 
 struct Outputs<'a> {
     run: &'a Value,
@@ -27,7 +38,14 @@ pub(crate) fn violations(folder: &Path, run_json: &str, summary: &str) -> Vec<St
     let run: Value = serde_json::from_str(run_json).unwrap();
     let page = std::fs::read_to_string(folder.join("report.html")).unwrap();
     let words = Vec::from_iter(summary.split_whitespace()).join(" ");
-    let mut outputs = Outputs { run: &run, summary, words, page, folder, violations: Vec::new() };
+    let mut outputs = Outputs {
+        run: &run,
+        summary,
+        words,
+        page,
+        folder,
+        violations: Vec::new(),
+    };
     outputs.durations(&run, "run", false);
     for incident in list(&run["incidents"]) {
         outputs.incident(incident);
@@ -56,7 +74,11 @@ fn seconds(ms: i64) -> String {
 }
 
 fn grouped(count: i64) -> String {
-    if count < 1_000 { count.to_string() } else { format!("{},{:03}", grouped(count / 1_000), count % 1_000) }
+    if count < 1_000 {
+        count.to_string()
+    } else {
+        format!("{},{:03}", grouped(count / 1_000), count % 1_000)
+    }
 }
 
 impl Outputs<'_> {
@@ -68,17 +90,28 @@ impl Outputs<'_> {
 
     fn durations(&mut self, value: &Value, path: &str, is_duration: bool) {
         match value {
-            Value::Number(_) => self.require(!is_duration || number(value) >= 0, "a duration is negative", path),
+            Value::Number(_) => self.require(
+                !is_duration || number(value) >= 0,
+                "a duration is negative",
+                path,
+            ),
             Value::Array(items) => {
                 for item in items {
                     self.durations(item, path, is_duration);
                 }
             }
             Value::Object(fields) => {
-                let ends_first = value["start_ms"].as_i64().zip(value["end_ms"].as_i64()).is_some_and(|(start, end)| end < start);
+                let ends_first = value["start_ms"]
+                    .as_i64()
+                    .zip(value["end_ms"].as_i64())
+                    .is_some_and(|(start, end)| end < start);
                 self.require(!ends_first, "an interval ends before it starts", path);
                 for (name, field) in fields {
-                    self.durations(field, &format!("{path}.{name}"), is_duration || DURATIONS.iter().any(|end| name.ends_with(end)));
+                    self.durations(
+                        field,
+                        &format!("{path}.{name}"),
+                        is_duration || DURATIONS.iter().any(|end| name.ends_with(end)),
+                    );
                 }
             }
             _ => {}
@@ -89,161 +122,375 @@ impl Outputs<'_> {
         let name = &incident["name"];
         let parts = list(&incident["breakdown"]);
         let length_ms = number(&incident["longest_outage_ms"]);
-        let claims_no_stall = incident["explanation"].as_str().unwrap().starts_with("No producer stalled");
-        self.require(!claims_no_stall || incident["stalled_pairs"] == 0, "an incident with stalled pairs denies them", name);
+        let claims_no_stall = incident["explanation"]
+            .as_str()
+            .unwrap()
+            .starts_with("No producer stalled");
+        self.require(
+            !claims_no_stall || incident["stalled_pairs"] == 0,
+            "an incident with stalled pairs denies them",
+            name,
+        );
         let start_ms = parts.first().map_or(0, |first| number(&first["start_ms"]));
-        let follow = |at_ms: i64, part: &Value| (part["start_ms"] == at_ms).then(|| at_ms + number(&part["duration_ms"]));
-        self.require(parts.iter().try_fold(start_ms, follow) == Some(start_ms + length_ms), "the breakdown is not the stall", name);
+        let follow = |at_ms: i64, part: &Value| {
+            (part["start_ms"] == at_ms).then(|| at_ms + number(&part["duration_ms"]))
+        };
+        self.require(
+            parts.iter().try_fold(start_ms, follow) == Some(start_ms + length_ms),
+            "the breakdown is not the stall",
+            name,
+        );
         if parts.is_empty() {
             return;
         }
-        self.require(parts.iter().any(|part| part["cause"] == incident["cause"]), "the cause has no part of the stall", name);
-        let others_ms: i64 = parts.iter().filter(|part| part["cause"] != incident["cause"]).map(|part| number(&part["duration_ms"])).sum();
-        let has_length = incident["explanation"].as_str().unwrap().contains(&seconds(length_ms));
-        let needs_length = 50 * others_ms < length_ms && length_ms >= 1_000 && incident["is_partial"] == false;
-        self.require(has_length || !needs_length, "an outage with one cause has two lengths", &incident["explanation"]);
+        self.require(
+            parts.iter().any(|part| part["cause"] == incident["cause"]),
+            "the cause has no part of the stall",
+            name,
+        );
+        let others_ms: i64 = parts
+            .iter()
+            .filter(|part| part["cause"] != incident["cause"])
+            .map(|part| number(&part["duration_ms"]))
+            .sum();
+        let has_length = incident["explanation"]
+            .as_str()
+            .unwrap()
+            .contains(&seconds(length_ms));
+        let needs_length =
+            50 * others_ms < length_ms && length_ms >= 1_000 && incident["is_partial"] == false;
+        self.require(
+            has_length || !needs_length,
+            "an outage with one cause has two lengths",
+            &incident["explanation"],
+        );
         for change in list(&incident["changes"]) {
-            let is_in_force = change["kind"] == "config" || number(&change["end_ms"]) >= start_ms - NEAR_MS;
-            let is_near = is_in_force && number(&change["start_ms"]) <= start_ms + length_ms + NEAR_MS;
+            let is_in_force =
+                change["kind"] == "config" || number(&change["end_ms"]) >= start_ms - NEAR_MS;
+            let is_near =
+                is_in_force && number(&change["start_ms"]) <= start_ms + length_ms + NEAR_MS;
             self.require(is_near, "a change is far from the stall", change);
         }
     }
 
     fn failures(&mut self) {
         let run = self.run;
-        let own = || list(&run["groups"]).iter().filter(|group| group["engine"] != "app");
-        let [failed, indeterminate] = ["failed", "indeterminate"].map(|of| own().map(|group| number(&group["totals"][of])).sum::<i64>());
+        let own = || {
+            list(&run["groups"])
+                .iter()
+                .filter(|group| group["engine"] != "app")
+        };
+        let [failed, indeterminate] = ["failed", "indeterminate"]
+            .map(|of| own().map(|group| number(&group["totals"][of])).sum::<i64>());
         // A feeder without a problem is a detail.
         if failed > 0 || self.summary.contains("\nRecords  ") {
-            let has_count = self.words.contains(&format!(" acknowledged, {} failed", grouped(failed)));
+            let has_count = self
+                .words
+                .contains(&format!(" acknowledged, {} failed", grouped(failed)));
             self.require(has_count, "the summary lacks the failures", failed);
         }
         let problems = run["problems"].to_string();
-        let has_errors = problems.contains(" failed with ") || problems.contains(" indeterminate with ");
-        self.require(has_errors || failed + indeterminate == 0, "records failed without an error", failed + indeterminate);
-        for incident in list(&run["incidents"]).iter().filter(|incident| incident["explanation"].to_string().contains("no failure")) {
-            let group = list(&run["groups"]).iter().find(|group| group["name"] == incident["group"]);
-            self.require(group.is_none_or(|group| group["totals"]["failed"] == 0), "a sentence denies failures", &incident["explanation"]);
+        let has_errors =
+            problems.contains(" failed with ") || problems.contains(" indeterminate with ");
+        self.require(
+            has_errors || failed + indeterminate == 0,
+            "records failed without an error",
+            failed + indeterminate,
+        );
+        for incident in list(&run["incidents"])
+            .iter()
+            .filter(|incident| incident["explanation"].to_string().contains("no failure"))
+        {
+            let group = list(&run["groups"])
+                .iter()
+                .find(|group| group["name"] == incident["group"]);
+            self.require(
+                group.is_none_or(|group| group["totals"]["failed"] == 0),
+                "a sentence denies failures",
+                &incident["explanation"],
+            );
         }
     }
 
     fn problems(&mut self) {
         let run = self.run;
         let problems = list(&self.run["problems"]);
-        let mut reasons = Vec::from_iter(problems.iter().flat_map(|problem| list(&problem["reasons"])).map(number));
+        let mut reasons = Vec::from_iter(
+            problems
+                .iter()
+                .flat_map(|problem| list(&problem["reasons"]))
+                .map(number),
+        );
         reasons.sort_unstable();
-        let has_each = reasons.into_iter().eq((0..).take(list(&run["reasons"]).len()));
-        self.require(has_each, "a reason for the verdict has no problem, or two", &run["reasons"]);
-        let Some(first) = problems.first() else { return };
+        let has_each = reasons
+            .into_iter()
+            .eq((0..).take(list(&run["reasons"]).len()));
+        self.require(
+            has_each,
+            "a reason for the verdict has no problem, or two",
+            &run["reasons"],
+        );
+        let Some(first) = problems.first() else {
+            return;
+        };
         // It may begin a sentence.
         let effect = &first["effect"].as_str().unwrap()[1..];
-        let start = Vec::from_iter(self.summary.lines().take(6).flat_map(str::split_whitespace)).join(" ");
+        let start =
+            Vec::from_iter(self.summary.lines().take(6).flat_map(str::split_whitespace)).join(" ");
         let is_first = start.contains(&Vec::from_iter(effect.split_whitespace()).join(" "));
-        self.require(is_first, "the summary does not begin with the worst problem", effect);
-        self.require(self.page.contains("<p class=\"worst\">"), "the page does not begin with the worst problem", effect);
+        self.require(
+            is_first,
+            "the summary does not begin with the worst problem",
+            effect,
+        );
+        self.require(
+            self.page.contains("<p class=\"worst\">"),
+            "the page does not begin with the worst problem",
+            effect,
+        );
         let is_damaged = !list(&run["damage"]).is_empty();
-        self.require(!is_damaged || problems.iter().any(|problem| problem["kind"] != "outage"), "damage is no problem", effect);
+        self.require(
+            !is_damaged || problems.iter().any(|problem| problem["kind"] != "outage"),
+            "damage is no problem",
+            effect,
+        );
     }
 
     fn damage(&mut self) {
         let run = self.run;
         let mut sums: BTreeMap<(&str, &str), i64> = BTreeMap::new();
         for damage in list(&run["damage"]) {
-            *sums.entry((damage["kind"].as_str().unwrap(), damage["group"].as_str().unwrap_or(""))).or_default() +=
-                number(&damage["records"]);
-            let has_count = damage["explanation"].as_str().unwrap().starts_with(&format!("{} record", grouped(number(&damage["records"]))));
-            self.require(has_count, "an explanation has another count", &damage["explanation"]);
+            *sums
+                .entry((
+                    damage["kind"].as_str().unwrap(),
+                    damage["group"].as_str().unwrap_or(""),
+                ))
+                .or_default() += number(&damage["records"]);
+            let has_count = damage["explanation"]
+                .as_str()
+                .unwrap()
+                .starts_with(&format!("{} record", grouped(number(&damage["records"]))));
+            self.require(
+                has_count,
+                "an explanation has another count",
+                &damage["explanation"],
+            );
         }
-        let sum = |kind, client: &Value| sums.get(&(kind, client["name"].as_str().unwrap())).copied().unwrap_or(0);
-        for group in list(&run["consumer_groups"]).iter().filter(|group| group["engine"] != "app") {
-            self.require(sum("skipped", group) == number(&group["skipped"]), "skipped records have two counts", &group["name"]);
+        let sum = |kind, client: &Value| {
+            sums.get(&(kind, client["name"].as_str().unwrap()))
+                .copied()
+                .unwrap_or(0)
+        };
+        for group in list(&run["consumer_groups"])
+            .iter()
+            .filter(|group| group["engine"] != "app")
+        {
+            self.require(
+                sum("skipped", group) == number(&group["skipped"]),
+                "skipped records have two counts",
+                &group["name"],
+            );
         }
         if run["audit"]["lost_untold"] == 0 {
             for group in list(&run["audit"]["groups"]) {
-                self.require(sum("lost", group) == number(&group["lost"]), "lost records have two counts", &group["name"]);
+                self.require(
+                    sum("lost", group) == number(&group["lost"]),
+                    "lost records have two counts",
+                    &group["name"],
+                );
             }
         }
         let first_line = self.summary.lines().next().unwrap();
         let words = Vec::from_iter(first_line.split(' '));
-        let shown = words.windows(2).filter(|pair| pair[1] == "records").filter_map(|pair| pair[0].replace(',', "").parse::<i64>().ok());
+        let shown = words
+            .windows(2)
+            .filter(|pair| pair[1] == "records")
+            .filter_map(|pair| pair[0].replace(',', "").parse::<i64>().ok());
         // Programs other than the plan's clients can write records too.
-        let inputs = list(&run["flows"]).iter().map(|flow| number(&flow["inputs"]));
-        let records = inputs.chain([number(&run["totals"]["due"]), number(&run["audit"]["records"])]).max().unwrap_or(0);
-        self.require(shown.max() <= Some(records), "a count exceeds the number of records", first_line);
+        let inputs = list(&run["flows"])
+            .iter()
+            .map(|flow| number(&flow["inputs"]));
+        let records = inputs
+            .chain([
+                number(&run["totals"]["due"]),
+                number(&run["audit"]["records"]),
+            ])
+            .max()
+            .unwrap_or(0);
+        self.require(
+            shown.max() <= Some(records),
+            "a count exceeds the number of records",
+            first_line,
+        );
     }
 
     fn applications(&mut self) {
         let run = self.run;
-        for app in list(&run["apps"]).iter().filter(|app| app["kind"] == "process") {
+        for app in list(&run["apps"])
+            .iter()
+            .filter(|app| app["kind"] == "process")
+        {
             let name = app["name"].as_str().unwrap();
             let longest_ms = number(&app["longest_outage_ms"]);
-            let clients = list(&run["incidents"]).iter().flat_map(|incident| list(&incident["clients"]));
-            let shared = clients.filter(|client| client["name"] == name).map(|client| &client["overlap"]["outage_ms"]);
-            let own = list(&app["incidents"]).iter().map(|impact| &impact["longest_outage_ms"]);
-            let mut lengths = own.chain(list(&app["stalls"]).iter().map(|stall| &stall["duration_ms"])).chain(shared);
-            let has_source = longest_ms == 0 || lengths.any(|ms| (number(ms) - longest_ms).abs() <= 1);
-            self.require(has_source, "no incident or hang has the longest outage", format!("{name}, {longest_ms} ms"));
+            let clients = list(&run["incidents"])
+                .iter()
+                .flat_map(|incident| list(&incident["clients"]));
+            let shared = clients
+                .filter(|client| client["name"] == name)
+                .map(|client| &client["overlap"]["outage_ms"]);
+            let own = list(&app["incidents"])
+                .iter()
+                .map(|impact| &impact["longest_outage_ms"]);
+            let mut lengths = own
+                .chain(
+                    list(&app["stalls"])
+                        .iter()
+                        .map(|stall| &stall["duration_ms"]),
+                )
+                .chain(shared);
+            let has_source =
+                longest_ms == 0 || lengths.any(|ms| (number(ms) - longest_ms).abs() <= 1);
+            self.require(
+                has_source,
+                "no incident or hang has the longest outage",
+                format!("{name}, {longest_ms} ms"),
+            );
             let row = self
                 .summary
                 .lines()
                 .skip_while(|line| !line.starts_with("Application  "))
                 .find(|line| line.starts_with(&format!("{name} ")));
-            let has_length = row.is_none_or(|row| longest_ms == 0 || row.ends_with(&seconds(longest_ms)));
-            self.require(has_length, "the table of applications has another outage", name);
-            let has_stalled = list(&app["incidents"]).iter().any(|impact| number(&impact["longest_outage_ms"]) > longest_ms + 1);
-            self.require(!has_stalled, "an incident is longer than the longest outage", name);
+            let has_length =
+                row.is_none_or(|row| longest_ms == 0 || row.ends_with(&seconds(longest_ms)));
+            self.require(
+                has_length,
+                "the table of applications has another outage",
+                name,
+            );
+            let has_stalled = list(&app["incidents"])
+                .iter()
+                .any(|impact| number(&impact["longest_outage_ms"]) > longest_ms + 1);
+            self.require(
+                !has_stalled,
+                "an incident is longer than the longest outage",
+                name,
+            );
         }
-        for flow in list(&run["flows"]).iter().filter(|flow| flow["summary"].to_string().contains("(lag)")) {
-            let mut own = list(&run["apps"]).iter().filter(|app| list(&flow["apps"]).contains(&app["name"]));
-            self.require(own.all(|app| list(&app["stalls"]).is_empty()), "an application that hangs is said to lag", &flow["name"]);
+        for flow in list(&run["flows"])
+            .iter()
+            .filter(|flow| flow["summary"].to_string().contains("(lag)"))
+        {
+            let mut own = list(&run["apps"])
+                .iter()
+                .filter(|app| list(&flow["apps"]).contains(&app["name"]));
+            self.require(
+                own.all(|app| list(&app["stalls"]).is_empty()),
+                "an application that hangs is said to lag",
+                &flow["name"],
+            );
         }
     }
 
     /// The lengths in the summary's table of incidents, each with the number of its incident.
     fn lengths(&self) -> Vec<(i64, String)> {
-        let rows = self.summary.lines().skip_while(|line| !(line.starts_with("Incident ") && line.contains("  Longest  "))).skip(1);
+        let rows = self
+            .summary
+            .lines()
+            .skip_while(|line| !(line.starts_with("Incident ") && line.contains("  Longest  ")))
+            .skip(1);
         let length = |row: &str| {
-            let cells = Vec::from_iter(row.split("  ").map(str::trim).filter(|cell| !cell.is_empty()));
-            Some((cells[0].split(' ').next()?.parse().ok()?, cells.get(2)?.trim_start_matches("> ").to_owned()))
+            let cells = Vec::from_iter(
+                row.split("  ")
+                    .map(str::trim)
+                    .filter(|cell| !cell.is_empty()),
+            );
+            Some((
+                cells[0].split(' ').next()?.parse().ok()?,
+                cells.get(2)?.trim_start_matches("> ").to_owned(),
+            ))
         };
-        rows.take_while(|line| !line.is_empty()).filter_map(length).filter(|(_, length)| length.ends_with(" s")).collect()
+        rows.take_while(|line| !line.is_empty())
+            .filter_map(length)
+            .filter(|(_, length)| length.ends_with(" s"))
+            .collect()
     }
 
     fn table(&mut self) {
         let run = self.run;
         for (of, length) in self.lengths() {
             let incident = &run["incidents"][usize::try_from(of - 1).unwrap()];
-            let of_apps = list(&run["apps"]).iter().flat_map(|app| list(&app["incidents"])).filter(|impact| impact["incident"] == of);
-            let of_groups = list(&incident["consumer_groups"]).iter().map(|group| &group["longest_pause_ms"]);
-            let mut known =
-                of_apps.chain([incident]).chain(list(&incident["clients"])).map(|impact| &impact["longest_outage_ms"]).chain(of_groups);
+            let of_apps = list(&run["apps"])
+                .iter()
+                .flat_map(|app| list(&app["incidents"]))
+                .filter(|impact| impact["incident"] == of);
+            let of_groups = list(&incident["consumer_groups"])
+                .iter()
+                .map(|group| &group["longest_pause_ms"]);
+            let mut known = of_apps
+                .chain([incident])
+                .chain(list(&incident["clients"]))
+                .map(|impact| &impact["longest_outage_ms"])
+                .chain(of_groups);
             self.require(
                 known.any(|ms| seconds(number(ms)) == length),
                 "run.json lacks a length of the summary",
                 format!("{of}, {length}"),
             );
-            self.require(self.page.contains(&format!("incident {of}, at ")), "the page lacks an incident of the summary", of);
+            self.require(
+                self.page.contains(&format!("incident {of}, at ")),
+                "the page lacks an incident of the summary",
+                of,
+            );
         }
     }
 
-    /// An incident's own length is that of its worst affected client. A table that omits rows says so.
+    /// An incident's own length is that of its worst affected client. A table that omits rows says
+    /// so.
     fn worst_clients(&mut self) {
         let lengths = self.lengths();
-        let is_complete = self.words.contains(" Stalled Longest ") && !self.words.contains(" more with --details, ");
-        for incident in list(&self.run["incidents"]).iter().filter(|incident| is_complete && incident["longest_outage_ms"] != 0) {
-            let row = (number(&incident["incident"]), seconds(number(&incident["longest_outage_ms"])));
-            self.require(lengths.contains(&row), "the summary omits the worst affected client", &incident["name"]);
+        let is_complete = self.words.contains(" Stalled Longest ")
+            && !self.words.contains(" more with --details, ");
+        for incident in list(&self.run["incidents"])
+            .iter()
+            .filter(|incident| is_complete && incident["longest_outage_ms"] != 0)
+        {
+            let row = (
+                number(&incident["incident"]),
+                seconds(number(&incident["longest_outage_ms"])),
+            );
+            self.require(
+                lengths.contains(&row),
+                "the summary omits the worst affected client",
+                &incident["name"],
+            );
         }
     }
 
     fn csv(&mut self) {
         let mut reader = csv::Reader::from_path(self.folder.join("incidents.csv")).unwrap();
-        let rows: Vec<BTreeMap<String, String>> = reader.deserialize().map(Result::unwrap).collect();
+        let rows: Vec<BTreeMap<String, String>> =
+            reader.deserialize().map(Result::unwrap).collect();
         let incidents = list(&self.run["incidents"]);
-        self.require(rows.len() == incidents.len(), "incidents.csv has other incidents", rows.len());
+        self.require(
+            rows.len() == incidents.len(),
+            "incidents.csv has other incidents",
+            rows.len(),
+        );
         for (row, incident) in rows.iter().zip(incidents) {
-            for column in ["incident", "start_ms", "cause", "stalled_pairs", "total_pairs", "never_recovered", "longest_outage_ms"] {
-                self.require(row[column] == incident[column].to_string().trim_matches('"'), "incidents.csv differs", column);
+            for column in [
+                "incident",
+                "start_ms",
+                "cause",
+                "stalled_pairs",
+                "total_pairs",
+                "never_recovered",
+                "longest_outage_ms",
+            ] {
+                self.require(
+                    row[column] == incident[column].to_string().trim_matches('"'),
+                    "incidents.csv differs",
+                    column,
+                );
             }
         }
     }

@@ -1,6 +1,8 @@
-//! Decides from `run.json` whether a live test may discard a run because its load generator was late.
+//! Decides from `run.json` whether a live test may discard a run because its load generator was
+//! late.
 //!
-//! The verdict is not enough: UNKNOWN outranks FAIL, and a plan without expectations has no reason code for lost records.
+//! The verdict is not enough: UNKNOWN outranks FAIL, and a plan without expectations has no reason
+//! code for lost records.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +14,15 @@ const STALLED: &str = "generator_stalled";
 /// Metrics that are measured from a record's due time, so that any lateness raises them.
 const RAISED_BY_LATENESS: [&str; 3] = ["generator.lateness.", "latency.", "end-to-end."];
 /// Metrics that count a stall of the generator as an outage.
-const RAISED_BY_A_STALL: [&str; 4] = ["outage.max", "outage.p99", "outage.median", "outage.stalled"];
+const RAISED_BY_A_STALL: [&str; 4] = [
+    "outage.max",
+    "outage.p99",
+    "outage.median",
+    "outage.stalled",
+];
 
-/// Counts that are 0 in a healthy run: the name (a metric's, where one exists), the section of `run.json`, and the path in it.
+/// Counts that are 0 in a healthy run: the name (a metric's, where one exists), the section of
+/// `run.json`, and the path in it.
 const DAMAGE: [(&str, &str, &str); 26] = [
     ("records.failed", "totals", "/failed"),
     ("records.indeterminate", "totals", "/indeterminate"),
@@ -33,7 +41,11 @@ const DAMAGE: [(&str, &str, &str); 26] = [
     ("group.truncated", "consumer_groups", "/truncated"),
     ("group.two-owners", "consumer_groups", "/two_owners"),
     ("group.aborted-seen", "consumer_groups", "/aborted_seen"),
-    ("group.output.duplicated", "consumer_groups", "/output_duplicated"),
+    (
+        "group.output.duplicated",
+        "consumer_groups",
+        "/output_duplicated",
+    ),
     ("group.output.lost", "consumer_groups", "/output_lost"),
     ("transactions.not-atomic", "transactions", "/not_atomic"),
     ("app.lost", "apps", "/lost"),
@@ -53,17 +65,38 @@ pub(crate) enum Lateness {
     AlongWith(BTreeSet<String>),
 }
 
-/// `provoked` names the reason codes and counts that the plan causes on purpose, and that the test has checked in this run.
+/// `provoked` names the reason codes and counts that the plan causes on purpose, and that the test
+/// has checked in this run.
 ///
-/// Panics if `run.json` lacks a count, even in a run that was on time, so that a renamed field cannot hide damage.
+/// Panics if `run.json` lacks a count, even in a run that was on time, so that a renamed field
+/// cannot hide damage.
 pub(crate) fn judge(run: &Value, provoked: &[&str]) -> Lateness {
-    let codes: Vec<&str> = run["reason_codes"].as_array().unwrap().iter().map(|code| code.as_str().unwrap()).collect();
+    let codes: Vec<&str> = run["reason_codes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|code| code.as_str().unwrap())
+        .collect();
     let has_stalled = codes.contains(&STALLED);
-    let mut unmet = run["expectations"].as_array().unwrap().iter().filter(|expectation| expectation["met"] == false);
-    let explains_expectations = unmet.all(|expectation| is_explained(expectation["text"].as_str().unwrap(), has_stalled));
-    let reasons = codes.iter().copied().filter(|code| !(is_lateness(code) || (*code == "expectation_not_met" && explains_expectations)));
-    let damage = DAMAGE.iter().filter(|(_, section, path)| is_counted(run, section, path)).map(|(name, ..)| *name);
-    let problems: BTreeSet<String> = reasons.chain(damage).filter(|name| !provoked.contains(name)).map(str::to_owned).collect();
+    let mut unmet = run["expectations"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|expectation| expectation["met"] == false);
+    let explains_expectations =
+        unmet.all(|expectation| is_explained(expectation["text"].as_str().unwrap(), has_stalled));
+    let reasons = codes.iter().copied().filter(|code| {
+        !(is_lateness(code) || (*code == "expectation_not_met" && explains_expectations))
+    });
+    let damage = DAMAGE
+        .iter()
+        .filter(|(_, section, path)| is_counted(run, section, path))
+        .map(|(name, ..)| *name);
+    let problems: BTreeSet<String> = reasons
+        .chain(damage)
+        .filter(|name| !provoked.contains(name))
+        .map(str::to_owned)
+        .collect();
     if !codes.iter().copied().any(is_lateness) {
         Lateness::OnTime
     } else if problems.is_empty() {
@@ -77,23 +110,35 @@ pub(crate) fn is_lateness(code: &str) -> bool {
     code == LATE || code == STALLED
 }
 
-/// An expectation is `METRIC COMPARISON VALUE ...`. Lateness only raises a time, so it cannot explain a missed lower bound.
+/// An expectation is `METRIC COMPARISON VALUE ...`. Lateness only raises a time, so it cannot
+/// explain a missed lower bound.
 fn is_explained(expectation: &str, has_stalled: bool) -> bool {
     let words: Vec<&str> = expectation.split(' ').collect();
-    let is_raised = RAISED_BY_LATENESS.iter().any(|prefix| words[0].starts_with(prefix));
-    (is_raised || (has_stalled && RAISED_BY_A_STALL.contains(&words[0]))) && matches!(words[1..], ["<" | "<=", ..] | ["==", "0", ..])
+    let is_raised = RAISED_BY_LATENESS
+        .iter()
+        .any(|prefix| words[0].starts_with(prefix));
+    (is_raised || (has_stalled && RAISED_BY_A_STALL.contains(&words[0])))
+        && matches!(words[1..], ["<" | "<=", ..] | ["==", "0", ..])
 }
 
 /// Whether the count is positive, or the list is not empty, in any entry of the section.
 fn is_counted(run: &Value, section: &str, path: &str) -> bool {
-    let entries: Vec<&Value> = match run.get(section).unwrap_or_else(|| panic!("run.json has no {section}")) {
+    let entries: Vec<&Value> = match run
+        .get(section)
+        .unwrap_or_else(|| panic!("run.json has no {section}"))
+    {
         Value::Null => Vec::new(),
         Value::Array(entries) => entries.iter().collect(),
         Value::Object(by_group) if section == "transactions" => by_group.values().collect(),
         entry => vec![entry],
     };
-    entries.into_iter().any(|entry| match entry.pointer(path).unwrap_or_else(|| panic!("run.json has no {path} in {section}")) {
-        Value::Array(items) => !items.is_empty(),
-        count => count.as_u64() > Some(0),
+    entries.into_iter().any(|entry| {
+        match entry
+            .pointer(path)
+            .unwrap_or_else(|| panic!("run.json has no {path} in {section}"))
+        {
+            Value::Array(items) => !items.is_empty(),
+            count => count.as_u64() > Some(0),
+        }
     })
 }

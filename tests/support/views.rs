@@ -25,14 +25,31 @@ pub(crate) struct Views {
 
 /// Without markup, capitals and line breaks.
 fn words(text: &str) -> String {
-    Vec::from_iter(text.replace(['`', '\\'], "").to_lowercase().split_whitespace()).join(" ")
+    Vec::from_iter(
+        text.replace(['`', '\\'], "")
+            .to_lowercase()
+            .split_whitespace(),
+    )
+    .join(" ")
 }
 
 /// The text of an HTML page's own markup.
 fn visible(page: &str) -> String {
-    let body = page.split("<script").next().unwrap().split("</style>").last().unwrap();
-    let text = String::from_iter(body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)));
-    text.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
+    let body = page
+        .split("<script")
+        .next()
+        .unwrap()
+        .split("</style>")
+        .last()
+        .unwrap();
+    let text = String::from_iter(
+        body.split('<')
+            .map(|part| part.split_once('>').map_or(part, |(_, text)| text)),
+    );
+    text.replace("&quot;", "\"")
+        .replace("&lt;", "<")
+        .replace("&gt;", ">")
+        .replace("&amp;", "&")
 }
 
 fn list(value: &Value) -> &[Value] {
@@ -46,12 +63,18 @@ impl Views {
         let run: Value = serde_json::from_str(&json).unwrap();
         let xml = document([replay.suite().render()]);
         let junit = roxmltree::Document::parse(&xml).unwrap();
-        let failures = junit.descendants().filter(|node| node.has_tag_name("failure") || node.has_tag_name("error"));
-        let has_apps = list(&run["apps"]).iter().any(|app| app["kind"] == "process");
+        let failures = junit
+            .descendants()
+            .filter(|node| node.has_tag_name("failure") || node.has_tag_name("error"));
+        let has_apps = list(&run["apps"])
+            .iter()
+            .any(|app| app["kind"] == "process");
         Self {
             summary: words(&replay.text(false, false)),
             markdown: words(&replay.markdown()),
-            page: words(&visible(&fs::read_to_string(replay.folder().join("report.html")).unwrap())),
+            page: words(&visible(
+                &fs::read_to_string(replay.folder().join("report.html")).unwrap(),
+            )),
             junit: words(&Vec::from_iter(failures.filter_map(|node| node.text())).join("\n")),
             scorecard: (has_apps && run["verdict"] != "INTERRUPTED").then(|| scorecard(&json)),
             run,
@@ -65,9 +88,15 @@ impl Views {
     /// Every broken rule.
     pub(crate) fn violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
-        let has_reasons = self.problems().iter().any(|problem| !list(&problem["reasons"]).is_empty());
+        let has_reasons = self
+            .problems()
+            .iter()
+            .any(|problem| !list(&problem["reasons"]).is_empty());
         if has_reasons == (self.run["verdict"] == "PASS") || has_reasons == self.junit.is_empty() {
-            violations.push(format!("the verdict {} or JUnit does not follow from the problems", self.run["verdict"]));
+            violations.push(format!(
+                "the verdict {} or JUnit does not follow from the problems",
+                self.run["verdict"]
+            ));
         }
         for (position, problem) in self.problems().iter().enumerate() {
             let effect = words(problem["effect"].as_str().unwrap());
@@ -76,14 +105,33 @@ impl Views {
                     violations.push(format!("{view} lacks: {effect}"));
                 }
             };
-            require(position > 0 || self.summary.contains(&effect), "the summary");
-            require(position >= MARKDOWN_BLOCKS || self.markdown.contains(&effect), "Markdown");
+            require(
+                position > 0 || self.summary.contains(&effect),
+                "the summary",
+            );
+            require(
+                position >= MARKDOWN_BLOCKS || self.markdown.contains(&effect),
+                "Markdown",
+            );
             require(self.page.contains(&effect), "the page");
-            require(list(&problem["reasons"]).is_empty() || self.junit.contains(&effect), "JUnit");
-            let Some(records) = problem["records"]["at_least"].as_u64() else { continue };
-            require(effect.split(' ').any(|word| word.replace(',', "") == records.to_string()), "its own count");
+            require(
+                list(&problem["reasons"]).is_empty() || self.junit.contains(&effect),
+                "JUnit",
+            );
+            let Some(records) = problem["records"]["at_least"].as_u64() else {
+                continue;
+            };
+            require(
+                effect
+                    .split(' ')
+                    .any(|word| word.replace(',', "") == records.to_string()),
+                "its own count",
+            );
             if let Some(scorecard) = &self.scorecard {
-                require(is_in_scorecard(problem, records, scorecard), "the scorecard");
+                require(
+                    is_in_scorecard(problem, records, scorecard),
+                    "the scorecard",
+                );
             }
         }
         violations
@@ -92,10 +140,22 @@ impl Views {
 
 /// A scorecard has only applications, and the producers that run behind the proxy.
 fn is_in_scorecard(problem: &Value, records: u64, scorecard: &Value) -> bool {
-    let [client] = list(&problem["clients"]) else { return true };
-    let Some(app) = list(&scorecard["apps"]).iter().find(|app| app["name"] == *client) else { return true };
-    let is_same = |listed: &Value| ["kind", "clients", "records"].iter().all(|key| listed[key] == problem[key]);
-    let is_counted = problem["kind"] != "lost" || (app["lost"].as_u64() >= Some(records) && scorecard["verdict"] == "FAIL");
+    let [client] = list(&problem["clients"]) else {
+        return true;
+    };
+    let Some(app) = list(&scorecard["apps"])
+        .iter()
+        .find(|app| app["name"] == *client)
+    else {
+        return true;
+    };
+    let is_same = |listed: &Value| {
+        ["kind", "clients", "records"]
+            .iter()
+            .all(|key| listed[key] == problem[key])
+    };
+    let is_counted = problem["kind"] != "lost"
+        || (app["lost"].as_u64() >= Some(records) && scorecard["verdict"] == "FAIL");
     is_counted && list(&scorecard["problems"]).iter().any(is_same)
 }
 
@@ -103,6 +163,10 @@ fn scorecard(run_json: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("run-1")).unwrap();
     fs::write(folder.path().join("run-1/run.json"), run_json).unwrap();
-    let output = chaos(&["suite", "--json", "--report"]).arg(folder.path()).output().unwrap();
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", text(&output)))
+    let output = chaos(&["suite", "--json", "--report"])
+        .arg(folder.path())
+        .output()
+        .unwrap();
+    serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|error| panic!("{error}: {}", text(&output)))
 }

@@ -1,4 +1,5 @@
-//! The machine and commit of a benchmark run. They are recorded before measuring and read when the page is generated.
+//! The machine and commit of a benchmark run. They are recorded before measuring and read when the
+//! page is generated.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,8 +12,16 @@ use crate::source;
 
 const FILE: &str = "about.json";
 
-/// The benchmarks, by the names of their result files. One that was measured apart from the others has its own environment.
-pub(crate) const PARTS: [&str; 6] = ["sink", "producers", "many", "scale", "snapshot_swap", "micro"];
+/// The benchmarks, by the names of their result files. One that was measured apart from the others
+/// has its own environment.
+pub(crate) const PARTS: [&str; 6] = [
+    "sink",
+    "producers",
+    "many",
+    "scale",
+    "snapshot_swap",
+    "micro",
+];
 
 fn file_of(folder: &Path, part: &str) -> PathBuf {
     folder.join(format!("{part}.{FILE}"))
@@ -43,10 +52,12 @@ impl Environment {
             began_at: format!("{began_at:.0}"),
             commit: source::commit().unwrap_or_else(unknown),
             rustc: source::output("rustc", &["--version"]).unwrap_or_else(unknown),
-            kernel: read("/proc/sys/kernel/osrelease").map_or_else(unknown, |text| format!("Linux {}", text.trim())),
+            kernel: read("/proc/sys/kernel/osrelease")
+                .map_or_else(unknown, |text| format!("Linux {}", text.trim())),
             processor: field("/proc/cpuinfo", "model name").unwrap_or_else(unknown),
             cores: std::thread::available_parallelism()?.get(),
-            memory_bytes: field("/proc/meminfo", "MemTotal").and_then(|text| Some(text.split(' ').next()?.parse::<u64>().ok()? * 1_024)),
+            memory_bytes: field("/proc/meminfo", "MemTotal")
+                .and_then(|text| Some(text.split(' ').next()?.parse::<u64>().ok()? * 1_024)),
         })
     }
 
@@ -54,7 +65,11 @@ impl Environment {
     pub(crate) fn write(&self, folder: &Path, part: Option<&str>) -> anyhow::Result<()> {
         fs::create_dir_all(folder)?;
         if part.is_none() {
-            for item in PARTS.iter().map(|part| file_of(folder, part)).filter(|file| file.exists()) {
+            for item in PARTS
+                .iter()
+                .map(|part| file_of(folder, part))
+                .filter(|file| file.exists())
+            {
                 fs::remove_file(item)?;
             }
         }
@@ -65,8 +80,12 @@ impl Environment {
     pub(crate) fn read(folder: &Path, part: &str) -> anyhow::Result<Self> {
         let own = file_of(folder, part);
         let path = if own.exists() { own } else { folder.join(FILE) };
-        let text =
-            fs::read_to_string(&path).with_context(|| format!("cannot read {}: run `bench about` before measuring", path.display()))?;
+        let text = fs::read_to_string(&path).with_context(|| {
+            format!(
+                "cannot read {}: run `bench about` before measuring",
+                path.display()
+            )
+        })?;
         Ok(serde_json::from_str(&text)?)
     }
 }

@@ -36,13 +36,21 @@ pub(crate) struct Bar {
 
 /// Returns an SVG document with the panels stacked vertically.
 pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
-    let height: f64 = panels.iter().map(|panel| TITLE_HEIGHT + STEP * panel.bars.len() as f64 + GAP).sum();
+    let height: f64 = panels
+        .iter()
+        .map(|panel| TITLE_HEIGHT + STEP * panel.bars.len() as f64 + GAP)
+        .sum();
     let mut svg = String::new();
     // Writing to a string cannot fail.
     let _ = writeln!(svg, "{}", begin(WIDTH, height + STEP, description));
     let mut top = 0.0;
     for panel in panels {
-        let _ = writeln!(svg, r#"<text x="0" y="{:.1}" font-size="14" font-weight="600">{}</text>"#, top + 20.0, escaped(&panel.title));
+        let _ = writeln!(
+            svg,
+            r#"<text x="0" y="{:.1}" font-size="14" font-weight="600">{}</text>"#,
+            top + 20.0,
+            escaped(&panel.title)
+        );
         top += TITLE_HEIGHT;
         for bar in &panel.bars {
             draw_bar(&mut svg, bar, top, |value| scaled(panel, value));
@@ -50,7 +58,11 @@ pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
         }
         top += GAP;
     }
-    let _ = writeln!(svg, r#"<text x="0" y="{:.1}">Bar: the median of the rounds. Line: their range.</text>"#, top + 12.5);
+    let _ = writeln!(
+        svg,
+        r#"<text x="0" y="{:.1}">Bar: the median of the rounds. Line: their range.</text>"#,
+        top + 12.5
+    );
     svg.push_str("</svg>\n");
     svg
 }
@@ -59,8 +71,14 @@ fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) 
     let colour = if bar.is_ours { "#2f81f7" } else { "#8b949e" };
     let text_y = top + 12.5;
     let middle = top + BAR_HEIGHT / 2.0;
-    let [min, end, max] = [bar.spread.min, bar.spread.median, bar.spread.max].map(|value| LABEL_WIDTH + scaled(value));
-    let _ = writeln!(svg, r#"<text x="{:.1}" y="{text_y:.1}" text-anchor="end">{}</text>"#, LABEL_WIDTH - 8.0, escaped(&bar.label));
+    let [min, end, max] = [bar.spread.min, bar.spread.median, bar.spread.max]
+        .map(|value| LABEL_WIDTH + scaled(value));
+    let _ = writeln!(
+        svg,
+        r#"<text x="{:.1}" y="{text_y:.1}" text-anchor="end">{}</text>"#,
+        LABEL_WIDTH - 8.0,
+        escaped(&bar.label)
+    );
     let _ = writeln!(
         svg,
         r#"<rect x="{LABEL_WIDTH}" y="{top:.1}" width="{:.1}" height="{BAR_HEIGHT}" rx="2" fill="{colour}"/>"#,
@@ -74,17 +92,32 @@ fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) 
             r#"<path d="M{start:.1} {middle:.1}H{stop:.1}M{cap:.1} {from:.1}V{to:.1}" stroke="{colour}" stroke-width="1.5" fill="none"/>"#
         );
     }
-    let _ = writeln!(svg, r#"<text x="{:.1}" y="{text_y:.1}">{}</text>"#, max.max(end) + 8.0, escaped(&bar.text));
+    let _ = writeln!(
+        svg,
+        r#"<text x="{:.1}" y="{text_y:.1}">{}</text>"#,
+        max.max(end) + 8.0,
+        escaped(&bar.text)
+    );
 }
 
 /// Returns the length of the bar for `value`.
 fn scaled(panel: &Panel, value: f64) -> f64 {
     let available_width = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
-    let greatest = panel.bars.iter().map(|bar| bar.spread.max).fold(f64::MIN_POSITIVE, f64::max);
+    let greatest = panel
+        .bars
+        .iter()
+        .map(|bar| bar.spread.max)
+        .fold(f64::MIN_POSITIVE, f64::max);
     if !panel.is_logarithmic {
         return available_width * value / greatest;
     }
-    let smallest = panel.bars.iter().map(|bar| bar.spread.min).filter(|value| *value > 0.0).fold(greatest, f64::min) / 10.0;
+    let smallest = panel
+        .bars
+        .iter()
+        .map(|bar| bar.spread.min)
+        .filter(|value| *value > 0.0)
+        .fold(greatest, f64::min)
+        / 10.0;
     available_width * (value.max(smallest) / smallest).ln() / (greatest / smallest).ln()
 }
 
@@ -94,9 +127,26 @@ mod tests {
 
     #[test]
     fn a_range_is_dark_on_its_bar_and_grey_beside_it() {
-        let spread = Spread { min: 5.0, median: 10.0, max: 20.0, count: 3 };
-        let bar = Bar { label: "a < b".to_owned(), spread, text: "10".to_owned(), is_ours: true };
-        let svg = draw("one \"bar\"", &[Panel { title: "P".to_owned(), bars: vec![bar], is_logarithmic: false }]);
+        let spread = Spread {
+            min: 5.0,
+            median: 10.0,
+            max: 20.0,
+            count: 3,
+        };
+        let bar = Bar {
+            label: "a < b".to_owned(),
+            spread,
+            text: "10".to_owned(),
+            is_ours: true,
+        };
+        let svg = draw(
+            "one \"bar\"",
+            &[Panel {
+                title: "P".to_owned(),
+                bars: vec![bar],
+                is_logarithmic: false,
+            }],
+        );
         let available_width = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
         let [min, median, max] = [0.25, 0.5, 1.0].map(|part| LABEL_WIDTH + available_width * part);
         for line in [

@@ -1,11 +1,13 @@
-//! Measures Kafka's `ProducerPerformance` in a container on the host network, with the heap and collector of
-//! `kafka-producer-perf-test.sh`.
+//! Measures Kafka's `ProducerPerformance` in a container on the host network, with the heap and
+//! collector of `kafka-producer-perf-test.sh`.
 //!
-//! CPU time is that of the shell's children. It includes JVM startup and compilation, as it includes startup for the other clients, and a
-//! few milliseconds per second for sampling the JVM's memory.
+//! CPU time is that of the shell's children. It includes JVM startup and compilation, as it
+//! includes startup for the other clients, and a few milliseconds per second for sampling the JVM's
+//! memory.
 //!
-//! The payload is an ASCII file, because `--record-size` spends CPU time on a random number per byte. The tool records latencies
-//! in whole milliseconds. From a million records on, it keeps only a sample, whose size it does not report.
+//! The payload is an ASCII file, because `--record-size` spends CPU time on a random number per
+//! byte. The tool records latencies in whole milliseconds. From a million records on, it keeps only
+//! a sample, whose size it does not report.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -17,7 +19,9 @@ use crate::measured::{Latency, Measurement};
 use crate::subject::{Destination, Job};
 
 const HEAP: &str = "-Xmx512M";
-const COLLECTOR: &str = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true";
+const COLLECTOR: &str = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 \
+                         -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent \
+                         -Djava.awt.headless=true";
 
 /// It has the interceptor that adds keys.
 const CLASSES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/java/classes");
@@ -58,35 +62,81 @@ pub(crate) fn container(destination: Destination<'_>) -> Command {
     let mut command = Command::new("docker");
     command.args(["run", "--rm", "--network", "host", "--label", &label]);
     command.args(destination.core.map(|core| format!("--cpuset-cpus={core}")));
-    command.args(["-e", &format!("KAFKA_HEAP_OPTS={HEAP}"), "-e", &format!("KAFKA_JVM_PERFORMANCE_OPTS={COLLECTOR}")]);
-    command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+    command.args([
+        "-e",
+        &format!("KAFKA_HEAP_OPTS={HEAP}"),
+        "-e",
+        &format!("KAFKA_JVM_PERFORMANCE_OPTS={COLLECTOR}"),
+    ]);
+    command
+        .stdin(Stdio::null())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     command
 }
 
 pub(crate) fn version(destination: Destination<'_>) -> &str {
-    destination.image.rsplit_once(':').map_or("unknown", |(_, version)| version)
+    destination
+        .image
+        .rsplit_once(':')
+        .map_or("unknown", |(_, version)| version)
 }
 
 pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     let mut command = container(job.destination);
-    command.args(job.files.map(|files| format!("--volume={0}:{0}:ro", files.display())));
+    command.args(
+        job.files
+            .map(|files| format!("--volume={0}:{0}:ro", files.display())),
+    );
     if job.keys.is_some() {
-        ensure!(Path::new(CLASSES).join("BenchKeys.class").exists(), "the Java examples are not built: run examples/build java");
+        ensure!(
+            Path::new(CLASSES).join("BenchKeys.class").exists(),
+            "the Java examples are not built: run examples/build java"
+        );
         command.arg(format!("--volume={CLASSES}:/classes:ro"));
     }
-    command.args(["--entrypoint", "sh", job.destination.image, "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
+    command.args([
+        "--entrypoint",
+        "sh",
+        job.destination.image,
+        "-c",
+        &format!("{WRITE_RECORD}{RUN_TOOL}"),
+        "sh",
+    ]);
     command.args([&job.record_bytes.to_string(), RECORD_FILE]);
-    command.args(["--topic", job.topic, "--num-records", &job.records.to_string()]);
-    command.arg("--payload-file").arg(job.values.unwrap_or(Path::new(RECORD_FILE)));
-    command.args(["--throughput", &job.rate.map_or_else(|| "-1".to_owned(), |rate| rate.to_string()), "--producer-props"]);
+    command.args([
+        "--topic",
+        job.topic,
+        "--num-records",
+        &job.records.to_string(),
+    ]);
+    command
+        .arg("--payload-file")
+        .arg(job.values.unwrap_or(Path::new(RECORD_FILE)));
+    command.args([
+        "--throughput",
+        &job.rate
+            .map_or_else(|| "-1".to_owned(), |rate| rate.to_string()),
+        "--producer-props",
+    ]);
     command.arg(format!("bootstrap.servers={}", job.destination.bootstrap));
     command.args(job.properties);
-    command.args(job.keys.iter().flat_map(|keys| ["interceptor.classes=BenchKeys".to_owned(), format!("bench.keys={keys}")]));
+    command.args(job.keys.iter().flat_map(|keys| {
+        [
+            "interceptor.classes=BenchKeys".to_owned(),
+            format!("bench.keys={keys}"),
+        ]
+    }));
     let output = command.output().await.context("cannot run docker")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "ProducerPerformance ended with {}:\n{text}{errors}", output.status);
-    read(&text, version(job.destination)).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
+    ensure!(
+        output.status.success(),
+        "ProducerPerformance ended with {}:\n{text}{errors}",
+        output.status
+    );
+    read(&text, version(job.destination))
+        .with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
 }
 
 /// Parses the script's output.
@@ -98,7 +148,13 @@ fn read(text: &str, version: &str) -> Option<Measurement> {
     };
     let records = before("records sent")?;
     let rate = before("records/sec")?;
-    let number = |name: &str| text.lines().find_map(|line| line.strip_prefix(name))?.trim().parse::<u64>().ok();
+    let number = |name: &str| {
+        text.lines()
+            .find_map(|line| line.strip_prefix(name))?
+            .trim()
+            .parse::<u64>()
+            .ok()
+    };
     let us = |ms: f64| (ms * 1e3) as u64;
     Some(Measurement {
         subject: "java".to_owned(),
@@ -133,8 +189,10 @@ mod tests {
     use super::*;
 
     const OUTPUT: &str = "\
-123456 records sent, 24691.2 records/sec (2.35 MB/sec), 812.1 ms avg latency, 1412.0 ms max latency.
-200000 records sent, 57126.535276 records/sec (5.45 MB/sec), 150.25 ms avg latency, 845.00 ms max latency, 122 ms 50th, 300 ms 95th, 325 ms 99th, 330 ms 99.9th.
+123456 records sent, 24691.2 records/sec (2.35 MB/sec), 812.1 ms avg latency, 1412.0 ms max \
+                          latency.
+200000 records sent, 57126.535276 records/sec (5.45 MB/sec), 150.25 ms avg latency, 845.00 ms max \
+                          latency, 122 ms 50th, 300 ms 95th, 325 ms 99th, 330 ms 99.9th.
 peak 187532
 threads 21
 0m0.02s 0m0.01s
@@ -148,8 +206,14 @@ threads 21
         for bytes in [8_usize, 100, 10_000] {
             let script = format!("{WRITE_RECORD}printf %s \"$*\"");
             let mut command = std::process::Command::new("sh");
-            command.args(["-c", &script, "sh", &bytes.to_string()]).arg(&file).args(["--topic", "t"]);
-            assert_eq!(String::from_utf8(command.output().unwrap().stdout).unwrap(), "--topic t");
+            command
+                .args(["-c", &script, "sh", &bytes.to_string()])
+                .arg(&file)
+                .args(["--topic", "t"]);
+            assert_eq!(
+                String::from_utf8(command.output().unwrap().stdout).unwrap(),
+                "--topic t"
+            );
             assert_eq!(std::fs::read(&file).unwrap(), vec![b'0'; bytes]);
         }
     }
@@ -157,17 +221,49 @@ threads 21
     #[test]
     fn metrics_are_parsed_from_the_summary_and_the_shell_output() {
         let measured = read(OUTPUT, "4.3.0").unwrap();
-        assert_eq!((measured.records, measured.memory_bytes_max, measured.threads), (200_000, Some(187_532 * 1_024), Some(21)));
+        assert_eq!(
+            (
+                measured.records,
+                measured.memory_bytes_max,
+                measured.threads
+            ),
+            (200_000, Some(187_532 * 1_024), Some(21))
+        );
         assert!((measured.seconds - 200_000.0 / 57_126.535_276).abs() < 1e-6);
         assert!((measured.cpu_seconds.unwrap() - 63.46).abs() < 1e-9);
-        assert_eq!(measured.latency_us, Some(Latency { count: None, p50: 122_000, p99: 325_000, max: 845_000 }));
+        assert_eq!(
+            measured.latency_us,
+            Some(Latency {
+                count: None,
+                p50: 122_000,
+                p99: 325_000,
+                max: 845_000
+            })
+        );
     }
 
     #[test]
     fn missing_values_are_unknown_and_a_missing_summary_is_an_error() {
-        let without_usage: String = OUTPUT.lines().take(2).map(|line| format!("{line}\n")).collect();
+        let without_usage: String = OUTPUT
+            .lines()
+            .take(2)
+            .map(|line| format!("{line}\n"))
+            .collect();
         let measured = read(&without_usage, "4.3.0").unwrap();
-        assert_eq!((measured.memory_bytes_max, measured.threads, measured.cpu_seconds), (None, None, None));
-        assert_eq!(read("org.apache.kafka.common.errors.TimeoutException\n0m0.1s 0m0.1s\n", "4.3.0"), None);
+        assert_eq!(
+            (
+                measured.memory_bytes_max,
+                measured.threads,
+                measured.cpu_seconds
+            ),
+            (None, None, None)
+        );
+        assert_eq!(
+            read(
+                "org.apache.kafka.common.errors.TimeoutException\n0m0.1s 0m0.1s\n",
+                "4.3.0"
+            ),
+            None
+        );
     }
 }

@@ -1,8 +1,10 @@
-//! Measures librdkafka through the `rdkafka` crate. One thread produces and polls, and latencies come from the delivery reports.
+//! Measures librdkafka through the `rdkafka` crate. One thread produces and polls, and latencies
+//! come from the delivery reports.
 //!
-//! Reports arrive through the event interface, one batch at a time. The clock is read once per poll, as the native recorder reads it once
-//! per batch. The thread waits by sleeping between non-blocking polls: the crate's `poll` spins for the last millisecond of its timeout and
-//! its `flush` calls `poll`, which would inflate librdkafka's CPU time.
+//! Reports arrive through the event interface, one batch at a time. The clock is read once per
+//! poll, as the native recorder reads it once per batch. The thread waits by sleeping between
+//! non-blocking polls: the crate's `poll` spins for the last millisecond of its timeout and its
+//! `flush` calls `poll`, which would inflate librdkafka's CPU time.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -22,7 +24,8 @@ use crate::measured::{Latency, Measurement, own_threads};
 
 /// The timeout for the first acknowledgement, and for the last.
 const ACK_TIMEOUT: Duration = Duration::from_secs(60);
-/// The sleep between polls while the queue is full or after the last send. The queue holds 100 times what is sent in this interval.
+/// The sleep between polls while the queue is full or after the last send. The queue holds 100
+/// times what is sent in this interval.
 const REPORTS_WAIT: Duration = Duration::from_millis(1);
 
 thread_local! {
@@ -57,7 +60,9 @@ impl ProducerContext for Observer {
             }
             let now_us = *reports.now_us.get_or_insert_with(|| self.clock.now().0);
             reports.ok += 1;
-            reports.latencies.record(now_us.saturating_sub(sent_at_us as u64));
+            reports
+                .latencies
+                .record(now_us.saturating_sub(sent_at_us as u64));
         });
     }
 }
@@ -86,15 +91,31 @@ fn in_turn(all: &[String], sequence: u64) -> Option<&[u8]> {
 pub(crate) fn run(load: &LoadArgs, content: &ContentArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", &load.bootstrap).set("client.id", "bench-librdkafka");
+    config
+        .set("bootstrap.servers", &load.bootstrap)
+        .set("client.id", "bench-librdkafka");
     for (name, value) in load.properties() {
         config.set(name, value);
     }
-    let producer: BaseProducer<Observer> =
-        config.create_with_context(Observer { clock: clock.clone() }).context("librdkafka rejected its configuration")?;
-    let text = content.values.as_ref().map(std::fs::read_to_string).transpose()?.unwrap_or_default();
-    let keys = (0..content.keys).map(|index| format!("key-{index}")).collect();
-    let mut content = Content { keys, lines: text.lines().map(str::to_owned).collect(), value: load.value() };
+    let producer: BaseProducer<Observer> = config
+        .create_with_context(Observer {
+            clock: clock.clone(),
+        })
+        .context("librdkafka rejected its configuration")?;
+    let text = content
+        .values
+        .as_ref()
+        .map(std::fs::read_to_string)
+        .transpose()?
+        .unwrap_or_default();
+    let keys = (0..content.keys)
+        .map(|index| format!("key-{index}"))
+        .collect();
+    let mut content = Content {
+        keys,
+        lines: text.lines().map(str::to_owned).collect(),
+        value: load.value(),
+    };
     send(&producer, &clock, load, &mut content, 0, 1)?;
     await_first_ack(&producer, &clock)?;
 
@@ -142,7 +163,8 @@ fn send(
     for sequence in first..first + count {
         write_sequence(&mut content.value, sequence);
         let value = in_turn(&content.lines, sequence).unwrap_or(&content.value);
-        let mut record = BaseRecord::<[u8], [u8], usize>::with_opaque_to(&load.topic, now_us).payload(value);
+        let mut record =
+            BaseRecord::<[u8], [u8], usize>::with_opaque_to(&load.topic, now_us).payload(value);
         record.key = in_turn(&content.keys, sequence);
         loop {
             match producer.send(record) {
@@ -163,7 +185,8 @@ fn poll(producer: &BaseProducer<Observer>) {
     producer.poll(Duration::ZERO);
 }
 
-/// Sleeps, then drains all pending reports. A poll handles one event, which holds one batch's reports, and several may be pending.
+/// Sleeps, then drains all pending reports. A poll handles one event, which holds one batch's
+/// reports, and several may be pending.
 fn wait_and_poll(producer: &BaseProducer<Observer>) {
     std::thread::sleep(REPORTS_WAIT);
     loop {
@@ -182,7 +205,11 @@ fn reported() -> (u64, u64) {
 fn await_first_ack(producer: &BaseProducer<Observer>, clock: &Clock) -> anyhow::Result<()> {
     let deadline = clock.now() + ACK_TIMEOUT;
     while reported() == (0, 0) {
-        ensure!(clock.now() < deadline, "no acknowledgement within {} s: is the cluster up?", ACK_TIMEOUT.as_secs());
+        ensure!(
+            clock.now() < deadline,
+            "no acknowledgement within {} s: is the cluster up?",
+            ACK_TIMEOUT.as_secs()
+        );
         wait_and_poll(producer);
     }
     ensure!(reported().1 == 0, "the first record was not acknowledged");

@@ -1,11 +1,13 @@
-//! The load that every client sends: a number of equally sized records to one topic, at maximum throughput or at a fixed rate.
+//! The load that every client sends: a number of equally sized records to one topic, at maximum
+//! throughput or at a fixed rate.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
 
-/// The number of records between clock reads, as in `chaos run`. librdkafka is polled at the same interval.
+/// The number of records between clock reads, as in `chaos run`. librdkafka is polled at the same
+/// interval.
 pub(crate) const RECORDS_PER_BURST: u64 = kafka_chaos::engine::RECORDS_PER_BURST as u64;
 
 /// The load, as arguments of a subject's process.
@@ -21,7 +23,12 @@ pub(crate) struct LoadArgs {
     #[arg(long, value_name = "N", default_value_t = 1_000_000)]
     pub(crate) records: u64,
     /// Size of a record's value
-    #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u64).range(8..=1_000_000))]
+    #[arg(
+        long,
+        value_name = "BYTES",
+        default_value_t = 100,
+        value_parser = clap::value_parser!(u64).range(8..=1_000_000)
+    )]
     pub(crate) record_bytes: u64,
     /// Records per second [default: as fast as possible]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]

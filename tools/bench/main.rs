@@ -1,7 +1,9 @@
-//! Compares this project's producer with librdkafka, franz-go and Kafka's Java producer on one real cluster, and writes `results/bench/`.
+//! Compares this project's producer with librdkafka, franz-go and Kafka's Java producer on one real
+//! cluster, and writes `results/bench/`.
 //!
-//! Each client runs in its own process, so that CPU time and memory can be attributed to it. This program starts itself as `native` or
-//! `librdkafka`, a Go program for franz-go, and a container for Kafka's `ProducerPerformance`. `make bench` runs it.
+//! Each client runs in its own process, so that CPU time and memory can be attributed to it. This
+//! program starts itself as `native` or `librdkafka`, a Go program for franz-go, and a container
+//! for Kafka's `ProducerPerformance`. `make bench` runs it.
 
 mod about;
 mod bars;
@@ -126,36 +128,57 @@ enum Command {
 
 fn main() -> anyhow::Result<()> {
     match Args::parse().command {
-        Command::About { command, part, out } => Environment::now(&command)?.write(&out, part.as_deref()),
+        Command::About { command, part, out } => {
+            Environment::now(&command)?.write(&out, part.as_deref())
+        }
         Command::Micro(args) => micro::run(&args),
-        Command::Many(args) => run_until_signal(async { many::run(&args, &mut std::io::stdout()).await }),
-        Command::Scale(args) => run_until_signal(async { scale::run(&args, &mut std::io::stdout()).await }),
-        Command::Sink(args) => run_until_signal(async { sink::run(&args, &mut std::io::stdout()).await }),
-        Command::SinkServer { case, files } => run_until_signal(async { sink::server::run(case, &files, &mut std::io::stdout()).await }),
+        Command::Many(args) => {
+            run_until_signal(async { many::run(&args, &mut std::io::stdout()).await })
+        }
+        Command::Scale(args) => {
+            run_until_signal(async { scale::run(&args, &mut std::io::stdout()).await })
+        }
+        Command::Sink(args) => {
+            run_until_signal(async { sink::run(&args, &mut std::io::stdout()).await })
+        }
+        Command::SinkServer { case, files } => run_until_signal(async {
+            sink::server::run(case, &files, &mut std::io::stdout()).await
+        }),
         Command::Generator(args) => print(&sink::generator::run(&args)?),
         Command::Floor(args) => print(&sink::floor::run(&args)?),
         Command::Worker { number } => replay::serve(number),
         Command::Page { out } => page::write(&out),
-        Command::Paired(args) => run_until_signal(async { paired::run(&args, &mut std::io::stdout()).await }),
+        Command::Paired(args) => {
+            run_until_signal(async { paired::run(&args, &mut std::io::stdout()).await })
+        }
         Command::Native(load) => print(&native::run(&load)?),
         #[cfg(feature = "librdkafka")]
-        Command::Librdkafka { read, content, load } => {
-            print(&if read { sink::readers::librdkafka(&load)? } else { librdkafka::run(&load, &content)? })
-        }
+        Command::Librdkafka {
+            read,
+            content,
+            load,
+        } => print(&if read {
+            sink::readers::librdkafka(&load)?
+        } else {
+            librdkafka::run(&load, &content)?
+        }),
     }
 }
 
 /// Runs until the work is done or interrupted. Either way, it removes what it has started.
 fn run_until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let mut interrupt = signal(SignalKind::interrupt())?;
-        let mut terminate = signal(SignalKind::terminate())?;
-        tokio::select! {
-            done = work => done,
-            _ = interrupt.recv() => anyhow::bail!("interrupted"),
-            _ = terminate.recv() => anyhow::bail!("terminated"),
-        }
-    })
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(async {
+            let mut interrupt = signal(SignalKind::interrupt())?;
+            let mut terminate = signal(SignalKind::terminate())?;
+            tokio::select! {
+                done = work => done,
+                _ = interrupt.recv() => anyhow::bail!("interrupted"),
+                _ = terminate.recv() => anyhow::bail!("terminated"),
+            }
+        })
 }
 
 fn print(measured: &Measurement) -> anyhow::Result<()> {
@@ -171,14 +194,30 @@ mod tests {
     fn every_documented_command_line_is_accepted() {
         let text = include_str!("../../docs/measurements.md");
         let of = |command: &str, name: &str| -> Vec<Vec<String>> {
-            documented::flags(text, name).into_iter().map(|words| [vec![command.to_owned()], words].concat()).collect()
+            documented::flags(text, name)
+                .into_iter()
+                .map(|words| [vec![command.to_owned()], words].concat())
+                .collect()
         };
-        let shown = [of("paired", "BENCH_PAIRED_FLAGS"), of("many", "BENCH_MANY_FLAGS"), documented::commands(text, "--example bench -- ")];
-        assert!(shown.iter().all(|lines| !lines.is_empty()), "the documentation shows none any more: {shown:?}");
+        let shown = [
+            of("paired", "BENCH_PAIRED_FLAGS"),
+            of("many", "BENCH_MANY_FLAGS"),
+            documented::commands(text, "--example bench -- "),
+        ];
+        assert!(
+            shown.iter().all(|lines| !lines.is_empty()),
+            "the documentation shows none any more: {shown:?}"
+        );
         for words in shown.iter().flatten() {
-            let args = Args::try_parse_from(std::iter::once("bench").chain(words.iter().map(String::as_str)));
-            if let Command::Paired(args) = args.unwrap_or_else(|error| panic!("{words:?}: {error}")).command {
-                args.check().unwrap_or_else(|error| panic!("{words:?}: {error}"));
+            let args = Args::try_parse_from(
+                std::iter::once("bench").chain(words.iter().map(String::as_str)),
+            );
+            if let Command::Paired(args) = args
+                .unwrap_or_else(|error| panic!("{words:?}: {error}"))
+                .command
+            {
+                args.check()
+                    .unwrap_or_else(|error| panic!("{words:?}: {error}"));
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Measures memory per producer, threads, CPU and lateness of `chaos run` with many producers that each send one record per second.
+//! Measures memory per producer, threads, CPU and lateness of `chaos run` with many producers that
+//! each send one record per second.
 
 use std::fs;
 use std::io::Write;
@@ -17,7 +18,12 @@ pub(crate) const FILE: &str = "many.csv";
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ManyArgs {
     /// Engine and number of producers, as ENGINE:N
-    #[arg(long, value_delimiter = ',', value_name = "ENGINE:N,...", default_value = "native:1,native:500,native:4000,librdkafka:500")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_name = "ENGINE:N,...",
+        default_value = "native:1,native:500,native:4000,librdkafka:500"
+    )]
     pub(crate) cases: Vec<Case>,
     /// Length of the baseline
     #[arg(long, value_name = "SECONDS", default_value_t = 40)]
@@ -47,7 +53,12 @@ impl std::str::FromStr for Case {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (engine, producers) = text.split_once(':').ok_or("write ENGINE:N")?;
-        Ok(Self { engine: engine.to_owned(), producers: producers.parse().map_err(|_| "N is a number of producers")? })
+        Ok(Self {
+            engine: engine.to_owned(),
+            producers: producers
+                .parse()
+                .map_err(|_| "N is a number of producers")?,
+        })
     }
 }
 
@@ -77,7 +88,11 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
     fs::create_dir_all(&args.out)?;
     let mut rows: Vec<Row> = Vec::new();
     let chaos = program(args.chaos.as_deref())?;
-    let largest = args.cases.iter().filter(|case| case.engine == "native").max_by_key(|case| case.producers);
+    let largest = args
+        .cases
+        .iter()
+        .filter(|case| case.engine == "native")
+        .max_by_key(|case| case.producers);
     for case in &args.cases {
         let mut row = measure(&chaos, case, args).await?;
         if let Some(released) = args.released.as_ref()
@@ -85,7 +100,8 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
         {
             row.released_cpu_percent = measure(released, case, args).await?.cpu_percent;
         }
-        row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.memory_per_producer_above(base));
+        row.memory_bytes_per_producer =
+            base_of(&rows, &row).and_then(|base| row.memory_per_producer_above(base));
         writeln!(
             out,
             "{:<10} {:>5} producers  {} KiB each  {} threads  {} % of a core  p99 lateness {} ms",
@@ -102,10 +118,13 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
     Ok(())
 }
 
-/// Returns the run that memory is measured against: the one-producer run of the same engine, or else of the native engine, since both are
-/// the same program with one client.
+/// Returns the run that memory is measured against: the one-producer run of the same engine, or
+/// else of the native engine, since both are the same program with one client.
 fn base_of<'a>(rows: &'a [Row], row: &Row) -> Option<&'a Row> {
-    let of = |engine: &str| rows.iter().find(|base| base.engine == engine && base.producers == 1);
+    let of = |engine: &str| {
+        rows.iter()
+            .find(|base| base.engine == engine && base.producers == 1)
+    };
     of(&row.engine).or_else(|| of("native"))
 }
 
@@ -115,14 +134,20 @@ fn text(value: Option<f64>) -> String {
 
 async fn measure(chaos: &Path, case: &Case, args: &ManyArgs) -> anyhow::Result<Row> {
     let finished = FinishedRun::run(Command::new(chaos), &plan_of(case, args), &[]).await;
-    Ok(Row::new(case, &finished.with_context(|| format!("{} producers of {}", case.producers, case.engine))?.json))
+    Ok(Row::new(
+        case,
+        &finished
+            .with_context(|| format!("{} producers of {}", case.producers, case.engine))?
+            .json,
+    ))
 }
 
-/// The topic has one replica. With three, the brokers would saturate a small machine at a few thousand requests per second, and lateness
-/// would not be caused by the generator.
+/// The topic has one replica. With three, the brokers would saturate a small machine at a few
+/// thousand requests per second, and lateness would not be caused by the generator.
 ///
-/// Records have keys so that every client, including librdkafka, talks to all brokers. Without keys, a native client would stick to one
-/// partition and its leader until a batch is full, which never happens at this rate.
+/// Records have keys so that every client, including librdkafka, talks to all brokers. Without
+/// keys, a native client would stick to one partition and its leader until a batch is full, which
+/// never happens at this rate.
 fn plan_of(case: &Case, args: &ManyArgs) -> String {
     let Case { engine, producers } = case;
     let ManyArgs { seconds, kafka, .. } = args;
@@ -166,7 +191,9 @@ impl Row {
             memory_bytes_max: number("/generator/rss_bytes_max"),
             memory_bytes_per_producer: None,
             threads_max: number("/generator/threads_max"),
-            cpu_percent: run.pointer("/generator/baseline_cpu_percent").and_then(Value::as_f64),
+            cpu_percent: run
+                .pointer("/generator/baseline_cpu_percent")
+                .and_then(Value::as_f64),
             lateness_p50_us: number("/generator/baseline_lateness/p50_us"),
             lateness_p99_us: number("/generator/baseline_lateness/p99_us"),
             lateness_max_us: number("/generator/baseline_lateness/max_us"),
@@ -175,7 +202,10 @@ impl Row {
     }
 
     fn memory_per_producer_above(&self, base: &Self) -> Option<f64> {
-        let more = self.producers.checked_sub(base.producers).filter(|more| *more > 0)?;
+        let more = self
+            .producers
+            .checked_sub(base.producers)
+            .filter(|more| *more > 0)?;
         Some((self.memory_bytes_max? as f64 - base.memory_bytes_max? as f64) / f64::from(more))
     }
 }
@@ -186,10 +216,18 @@ mod tests {
 
     #[test]
     fn every_plan_is_valid() {
-        let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, released: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
+        let args = ManyArgs {
+            cases: Vec::new(),
+            seconds: 60,
+            chaos: None,
+            released: None,
+            kafka: "4.3.0".to_owned(),
+            out: PathBuf::new(),
+        };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
-            let checked = kafka_chaos::plan::read("many.toml", &text).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
+            let checked = kafka_chaos::plan::read("many.toml", &text)
+                .unwrap_or_else(|problems| panic!("{}", problems.render(false)));
             assert_eq!(checked.warnings.render(false), "");
         }
     }
@@ -197,14 +235,29 @@ mod tests {
     #[test]
     fn memory_counts_above_the_run_with_one_producer() {
         let run = |producers: u32, bytes: u64| {
-            let case = Case { engine: "native".to_owned(), producers };
-            Row::new(&case, &serde_json::json!({"generator": {"rss_bytes_max": bytes}}))
+            let case = Case {
+                engine: "native".to_owned(),
+                producers,
+            };
+            Row::new(
+                &case,
+                &serde_json::json!({"generator": {"rss_bytes_max": bytes}}),
+            )
         };
         let base = run(1, 10_000);
-        assert_eq!(run(101, 60_000).memory_per_producer_above(&base), Some(500.0));
+        assert_eq!(
+            run(101, 60_000).memory_per_producer_above(&base),
+            Some(500.0)
+        );
         assert_eq!(base.memory_per_producer_above(&base), None);
-        let other = Row { engine: "librdkafka".to_owned(), ..run(500, 60_000) };
-        let own = Row { engine: "librdkafka".to_owned(), ..run(1, 20_000) };
+        let other = Row {
+            engine: "librdkafka".to_owned(),
+            ..run(500, 60_000)
+        };
+        let own = Row {
+            engine: "librdkafka".to_owned(),
+            ..run(1, 20_000)
+        };
         assert_eq!(base_of(std::slice::from_ref(&base), &other), Some(&base));
         assert_eq!(base_of(&[base.clone(), own.clone()], &other), Some(&own));
         assert_eq!(base.lateness_p99_us, None, "unknown is not 0");

@@ -14,7 +14,8 @@ pub(crate) struct Measurement {
     pub(crate) failed: u64,
     /// From the first `send` to the last acknowledgement.
     pub(crate) seconds: f64,
-    /// User and system time of the whole process, including startup and shutdown. `None` if unknown.
+    /// User and system time of the whole process, including startup and shutdown. `None` if
+    /// unknown.
     pub(crate) cpu_seconds: Option<f64>,
     /// Peak resident memory.
     pub(crate) memory_bytes_max: Option<u64>,
@@ -39,7 +40,12 @@ impl Latency {
     pub(crate) fn of(histogram: &LatencyHistogram) -> Option<Self> {
         let p50 = histogram.quantile_us(0.5)?;
         let p99 = histogram.quantile_us(0.99)?;
-        Some(Self { count: Some(histogram.count()), p50, p99, max: histogram.max_us() })
+        Some(Self {
+            count: Some(histogram.count()),
+            p50,
+            p99,
+            max: histogram.max_us(),
+        })
     }
 }
 

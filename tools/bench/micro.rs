@@ -30,17 +30,29 @@ pub(crate) struct Row {
     /// The lower bound of the median's 95% confidence interval. `high_ns` is the upper bound.
     pub(crate) low_ns: f64,
     pub(crate) high_ns: f64,
-    /// The throughput unit, of which one iteration processes `units`. Both are empty if an iteration is a single operation.
+    /// The throughput unit, of which one iteration processes `units`. Both are empty if an
+    /// iteration is a single operation.
     pub(crate) unit: Option<String>,
     pub(crate) units: Option<u64>,
 }
 
 pub(crate) fn run(args: &MicroArgs) -> anyhow::Result<()> {
     let mut folders = Vec::new();
-    find(&args.criterion, DEPTH_MAX, &mut folders)
-        .with_context(|| format!("cannot list {}: run cargo bench first", args.criterion.display()))?;
-    let mut rows = folders.iter().map(|folder| read(folder)).collect::<anyhow::Result<Vec<Row>>>()?;
-    ensure!(!rows.is_empty(), "{} contains no results: run cargo bench first", args.criterion.display());
+    find(&args.criterion, DEPTH_MAX, &mut folders).with_context(|| {
+        format!(
+            "cannot list {}: run cargo bench first",
+            args.criterion.display()
+        )
+    })?;
+    let mut rows = folders
+        .iter()
+        .map(|folder| read(folder))
+        .collect::<anyhow::Result<Vec<Row>>>()?;
+    ensure!(
+        !rows.is_empty(),
+        "{} contains no results: run cargo bench first",
+        args.criterion.display()
+    );
     rows.sort_by(|left, right| left.benchmark.cmp(&right.benchmark));
     fs::create_dir_all(&args.out)?;
     let mut writer = csv::Writer::from_path(args.out.join(FILE))?;
@@ -55,7 +67,9 @@ pub(crate) fn run(args: &MicroArgs) -> anyhow::Result<()> {
 fn find(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
-        if path.file_name().is_some_and(|name| name == "new") && path.join("estimates.json").exists() {
+        if path.file_name().is_some_and(|name| name == "new")
+            && path.join("estimates.json").exists()
+        {
             into.push(path);
         } else if path.is_dir() && depth > 0 {
             find(&path, depth - 1, into)?;
@@ -65,15 +79,29 @@ fn find(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> anyhow::Result<
 }
 
 fn read(folder: &Path) -> anyhow::Result<Row> {
-    let json = |name: &str| -> anyhow::Result<Value> { Ok(serde_json::from_str(&fs::read_to_string(folder.join(name))?)?) };
+    let json = |name: &str| -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(&fs::read_to_string(
+            folder.join(name),
+        )?)?)
+    };
     let about = json("benchmark.json")?;
     let estimates = json("estimates.json")?;
     let number = |pointer: &str| {
-        estimates.pointer(pointer).and_then(Value::as_f64).with_context(|| format!("{}: no {pointer} in estimates.json", folder.display()))
+        estimates
+            .pointer(pointer)
+            .and_then(Value::as_f64)
+            .with_context(|| format!("{}: no {pointer} in estimates.json", folder.display()))
     };
-    let throughput = about.get("throughput").and_then(Value::as_object).and_then(|one| one.iter().next());
+    let throughput = about
+        .get("throughput")
+        .and_then(Value::as_object)
+        .and_then(|one| one.iter().next());
     Ok(Row {
-        benchmark: about.get("full_id").and_then(Value::as_str).context("benchmark.json has no full_id")?.to_owned(),
+        benchmark: about
+            .get("full_id")
+            .and_then(Value::as_str)
+            .context("benchmark.json has no full_id")?
+            .to_owned(),
         median_ns: number("/median/point_estimate")?,
         low_ns: number("/median/confidence_interval/lower_bound")?,
         high_ns: number("/median/confidence_interval/upper_bound")?,

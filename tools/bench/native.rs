@@ -1,4 +1,5 @@
-//! Measures the native producer as `chaos` drives it with `rate = "max"`: one task, with the engine's recorder as its observer.
+//! Measures the native producer as `chaos` drives it with `rate = "max"`: one task, with the
+//! engine's recorder as its observer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,9 @@ const ACK_TIMEOUT: Duration = Duration::from_secs(60);
 const EVENTS_MAX: usize = 1_024;
 
 pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()?;
     let load = load.clone();
     // Like the engine's senders, this runs on a worker thread.
     let measured = runtime.block_on(async { tokio::spawn(measure(load)).await })??;
@@ -36,13 +39,36 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
 async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let (events, _source) = channel::channel(clock.now(), 0, EVENTS_MAX);
-    let group = Arc::new(GroupRecorder::native(&group_of(&load)?, events, Arc::new(Ledger::new(RECORDS_MAX))));
-    let recorder = Arc::new(ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, clock.now()));
+    let group = Arc::new(GroupRecorder::native(
+        &group_of(&load)?,
+        events,
+        Arc::new(Ledger::new(RECORDS_MAX)),
+    ));
+    let recorder = Arc::new(ClientRecorder::new(
+        Arc::clone(&group),
+        ProducerIndex(0),
+        1,
+        clock.now(),
+    ));
     let config = ProducerConfig::from_properties(&load.properties())?;
-    let producer = Producer::start(config, bootstrap(&load.bootstrap)?, "bench-native", clock.clone(), 1, recorder);
+    let producer = Producer::start(
+        config,
+        bootstrap(&load.bootstrap)?,
+        "bench-native",
+        clock.clone(),
+        1,
+        recorder,
+    );
     let topic = TopicName::from(load.topic.as_str());
     let value = load.value();
-    let mut sender = Sender { producer: &producer, clock: &clock, topic: &topic, value, wall_ms: wall_ms(&clock), origin: clock.now() };
+    let mut sender = Sender {
+        producer: &producer,
+        clock: &clock,
+        topic: &topic,
+        value,
+        wall_ms: wall_ms(&clock),
+        origin: clock.now(),
+    };
     sender.send_some(0, 1, clock.now()).await?;
     await_first_ack(&group, &clock).await?;
 
@@ -53,7 +79,10 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
     let seconds = clock.now().since(started).as_secs_f64();
 
     let metrics = group.take_second(0);
-    let latency_us = metrics.histogram("service_ok")?.as_ref().and_then(Latency::of);
+    let latency_us = metrics
+        .histogram("service_ok")?
+        .as_ref()
+        .and_then(Latency::of);
     Ok(Measurement {
         subject: "native".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -69,17 +98,30 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
 /// The recorder's producer group. Only a plan can create one.
 fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::model::ProducerSpec> {
     let text = format!(
-        "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
+        "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = \
+         1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
         topic = load.topic
     );
-    let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().context("a plan with one group has one")
+    let checked = kafka_chaos::plan::read("bench", &text)
+        .map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
+    checked
+        .plan
+        .producers
+        .into_iter()
+        .next()
+        .context("a plan with one group has one")
 }
 
 pub(crate) fn bootstrap(text: &str) -> anyhow::Result<Vec<HostPort>> {
     let address = |text: &str| {
-        let (host, port) = text.rsplit_once(':').with_context(|| format!("`{text}` is not HOST:PORT"))?;
-        Ok(HostPort::new(host, port.parse().with_context(|| format!("`{text}`: bad port"))?))
+        let (host, port) = text
+            .rsplit_once(':')
+            .with_context(|| format!("`{text}` is not HOST:PORT"))?;
+        Ok(HostPort::new(
+            host,
+            port.parse()
+                .with_context(|| format!("`{text}`: bad port"))?,
+        ))
     };
     text.split(',').map(address).collect()
 }
@@ -93,11 +135,18 @@ async fn await_first_ack(group: &GroupRecorder, clock: &Clock) -> anyhow::Result
     let deadline = clock.now() + ACK_TIMEOUT;
     loop {
         let counts = group.take_second(-1).counts;
-        ensure!(counts.failed + counts.indeterminate == 0, "the first record was not acknowledged");
+        ensure!(
+            counts.failed + counts.indeterminate == 0,
+            "the first record was not acknowledged"
+        );
         if counts.ok > 0 {
             return Ok(());
         }
-        ensure!(clock.now() < deadline, "no acknowledgement within {} s: is the cluster up?", ACK_TIMEOUT.as_secs());
+        ensure!(
+            clock.now() < deadline,
+            "no acknowledgement within {} s: is the cluster up?",
+            ACK_TIMEOUT.as_secs()
+        );
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -135,32 +184,54 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// As the engine's senders do: records fill the open batch, and the next one starts a new batch.
+    /// As the engine's senders do: records fill the open batch, and the next one starts a new
+    /// batch.
     async fn send_some(&mut self, first: u64, count: u64, now: Moment) -> anyhow::Result<()> {
         let timestamp_ms = self.wall_ms + now.micros_from(self.origin) / 1_000;
         let mark = mark::pack(0, now);
         let end = first + count;
         let mut number = first;
         loop {
-            self.producer.fill_open_batch(now, self.topic, self.value.len(), |mut batch| {
-                while number < end && batch.has_room() {
-                    write_sequence(&mut self.value, number);
-                    batch.append(timestamp_ms, &self.value, RecordTag { mark, number, sent_at: now });
-                    number += 1;
-                }
-            });
+            self.producer
+                .fill_open_batch(now, self.topic, self.value.len(), |mut batch| {
+                    while number < end && batch.has_room() {
+                        write_sequence(&mut self.value, number);
+                        batch.append(
+                            timestamp_ms,
+                            &self.value,
+                            RecordTag {
+                                mark,
+                                number,
+                                sent_at: now,
+                            },
+                        );
+                        number += 1;
+                    }
+                });
             if number == end {
                 return Ok(());
             }
             write_sequence(&mut self.value, number);
             let value = Some(&self.value[..]);
             let headers = Headers::default();
-            let record = Record { topic: self.topic, partition: None, key: None, value, headers, timestamp_ms, mark, number };
+            let record = Record {
+                topic: self.topic,
+                partition: None,
+                key: None,
+                value,
+                headers,
+                timestamp_ms,
+                mark,
+                number,
+            };
             let sent = self.producer.burst()(now, &record);
             match sent {
                 Ok(()) => {}
                 Err(TrySendError::WouldBlock(_)) => {
-                    self.producer.send(&record).await.map_err(|failure| anyhow::anyhow!("{}", failure.text))?;
+                    self.producer
+                        .send(&record)
+                        .await
+                        .map_err(|failure| anyhow::anyhow!("{}", failure.text))?;
                 }
                 Err(TrySendError::Failed(failure)) => anyhow::bail!("{}", failure.text),
             }

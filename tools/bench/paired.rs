@@ -1,5 +1,6 @@
-//! Paired runs. Each round runs every client once, in a rotating order, so that drift affects all of them alike. A second, shorter run
-//! gives the marginal cost of a record without process startup.
+//! Paired runs. Each round runs every client once, in a rotating order, so that drift affects all
+//! of them alike. A second, shorter run gives the marginal cost of a record without process
+//! startup.
 
 use std::fs;
 use std::io::Write;
@@ -26,15 +27,17 @@ pub(crate) struct PairedArgs {
     /// Records per run
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     pub(crate) records: u64,
-    /// Records in the short run that is subtracted to calculate marginal CPU time; 0 disables short runs [default: a quarter
-    /// of --records]
+    /// Records in the short run that is subtracted to calculate marginal CPU time; 0 disables short
+    /// runs [default: a quarter of --records]
     #[arg(long, value_name = "N")]
     pub(crate) short_records: Option<u64>,
     /// Size of a record's value
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub(crate) record_bytes: u64,
     /// Clients to measure
-    #[arg(long, value_delimiter = ',', default_values = ["native", "librdkafka", "franz-go", "java"])]
+    #[arg(
+        long, value_delimiter = ',', default_values = ["native", "librdkafka", "franz-go", "java"]
+    )]
     pub(crate) subjects: Vec<Subject>,
     /// Property sets to use
     #[arg(long, value_delimiter = ',', default_values = ["same", "small", "paced", "defaults"])]
@@ -50,15 +53,27 @@ pub(crate) struct PairedArgs {
 impl PairedArgs {
     /// Records per short run; 0 disables short runs.
     fn short_records(&self) -> u64 {
-        self.short_records.unwrap_or(self.records / SHORT_RUN_DIVISOR)
+        self.short_records
+            .unwrap_or(self.records / SHORT_RUN_DIVISOR)
     }
 
     pub(crate) fn check(&self) -> anyhow::Result<()> {
-        ensure!(self.rounds > 0 && self.records > 0, "at least one round and one record are needed");
-        ensure!(self.short_records() < self.records, "--short-records must be less than --records ({}), or 0", self.records);
+        ensure!(
+            self.rounds > 0 && self.records > 0,
+            "at least one round and one record are needed"
+        );
+        ensure!(
+            self.short_records() < self.records,
+            "--short-records must be less than --records ({}), or 0",
+            self.records
+        );
         let position = |wanted| self.settings.iter().position(|setting| *setting == wanted);
-        let has_top_rates = position(Setting::Paced).is_none_or(|paced| position(Setting::Same).is_some_and(|same| same < paced));
-        ensure!(has_top_rates, "--settings must list `same` before `paced`, which takes its rate from it");
+        let has_top_rates = position(Setting::Paced)
+            .is_none_or(|paced| position(Setting::Same).is_some_and(|same| same < paced));
+        ensure!(
+            has_top_rates,
+            "--settings must list `same` before `paced`, which takes its rate from it"
+        );
         Ok(())
     }
 }
@@ -87,13 +102,21 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    fn new(setting: Setting, round: u32, place: usize, measured: Measurement, short: Option<&Measurement>) -> Self {
+    fn new(
+        setting: Setting,
+        round: u32,
+        place: usize,
+        measured: Measurement,
+        short: Option<&Measurement>,
+    ) -> Self {
         Self {
             setting: setting.name().to_owned(),
             round,
             place: place as u32,
             records_per_second: measured.records_per_second(),
-            cpu_seconds_per_million: measured.cpu_seconds.map(|seconds| seconds * 1e6 / measured.records as f64),
+            cpu_seconds_per_million: measured
+                .cpu_seconds
+                .map(|seconds| seconds * 1e6 / measured.records as f64),
             short_records: short.map(|short| short.records),
             further_cpu_seconds_per_million: short.and_then(|short| marginal_cpu(&measured, short)),
             subject: measured.subject,
@@ -109,9 +132,13 @@ impl Row {
     }
 }
 
-/// CPU seconds per million additional records. `None` if a CPU time is unknown, or the run has no additional records.
+/// CPU seconds per million additional records. `None` if a CPU time is unknown, or the run has no
+/// additional records.
 fn marginal_cpu(long: &Measurement, short: &Measurement) -> Option<f64> {
-    let records = long.records.checked_sub(short.records).filter(|records| *records > 0)?;
+    let records = long
+        .records
+        .checked_sub(short.records)
+        .filter(|records| *records > 0)?;
     Some((long.cpu_seconds? - short.cpu_seconds?) * 1e6 / records as f64)
 }
 
@@ -123,17 +150,31 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
     let mut cluster = BenchCluster::up(&args.kafka).await?;
     writeln!(out, "warming up the brokers")?;
     for setting in [Setting::Small, Setting::Same] {
-        measure(&mut cluster, args, (setting, None), Subject::Native, args.records).await?;
+        measure(
+            &mut cluster,
+            args,
+            (setting, None),
+            Subject::Native,
+            args.records,
+        )
+        .await?;
     }
     let mut rows = Vec::new();
     for round in 1..=args.rounds {
         for setting in &args.settings {
-            let top_rates = rows.iter().filter(|row: &&Row| row.round == round && row.setting == Setting::Same.name());
-            let slowest = top_rates.map(|row| row.records_per_second as u64).min().filter(|_| *setting == Setting::Paced);
+            let top_rates = rows
+                .iter()
+                .filter(|row: &&Row| row.round == round && row.setting == Setting::Same.name());
+            let slowest = top_rates
+                .map(|row| row.records_per_second as u64)
+                .min()
+                .filter(|_| *setting == Setting::Paced);
             let load = (*setting, slowest.map(|rate| rate.div_ceil(2)));
             for (place, subject) in order(&args.subjects, round).into_iter().enumerate() {
                 let short = match args.short_records() {
-                    records @ 1.. if *setting != Setting::Paced => Some(measure(&mut cluster, args, load, subject, records).await?),
+                    records @ 1.. if *setting != Setting::Paced => {
+                        Some(measure(&mut cluster, args, load, subject, records).await?)
+                    }
                     _ => None,
                 };
                 let long = measure(&mut cluster, args, load, subject, args.records).await?;
@@ -146,7 +187,11 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
     }
     cluster.down().await?;
     for setting in &args.settings {
-        for other in args.subjects.iter().filter(|subject| **subject != Subject::Native) {
+        for other in args
+            .subjects
+            .iter()
+            .filter(|subject| **subject != Subject::Native)
+        {
             show_ratios(&rows, *setting, *other, out)?;
         }
     }
@@ -162,16 +207,30 @@ async fn measure(
     records: u64,
 ) -> anyhow::Result<Measurement> {
     let topic = cluster.fresh_topic().await?;
-    let destination = Destination { bootstrap: &cluster.bootstrap(), image: cluster.image(), run_id: cluster.run_id(), core: None };
+    let destination = Destination {
+        bootstrap: &cluster.bootstrap(),
+        image: cluster.image(),
+        run_id: cluster.run_id(),
+        core: None,
+    };
     let properties = Vec::from_iter(setting.properties(subject));
-    let job = Job { rate, ..Job::new(destination, topic.as_str(), records, args.record_bytes, &properties) };
+    let job = Job {
+        rate,
+        ..Job::new(
+            destination,
+            topic.as_str(),
+            records,
+            args.record_bytes,
+            &properties,
+        )
+    };
     let measured = subject::measure(subject, job).await?;
     cluster.delete_topic(topic).await?;
     Ok(measured)
 }
 
-/// Each round starts with a different client, and every other cycle of rounds is reversed, so that no client always has the same
-/// predecessor.
+/// Each round starts with a different client, and every other cycle of rounds is reversed, so that
+/// no client always has the same predecessor.
 pub(crate) fn order<T: Clone>(subjects: &[T], round: u32) -> Vec<T> {
     let mut order = subjects.to_vec();
     let count = order.len().max(1);
@@ -190,40 +249,71 @@ fn show(row: &Row, out: &mut impl Write) -> anyhow::Result<()> {
     let unknown = || "unknown".to_owned();
     writeln!(
         out,
-        "round {} {:<8} {:<10} {:>9.0} records/s  {:>7} CPU s per million  {:>7} MiB  p99 {:>9} ms  {} threads",
+        "round {} {:<8} {:<10} {:>9.0} records/s  {:>7} CPU s per million  {:>7} MiB  p99 {:>9} \
+         ms  {} threads",
         row.round,
         row.setting,
         row.subject,
         row.records_per_second,
-        row.cpu_seconds_per_million.map_or_else(unknown, |cpu| format!("{cpu:.3}")),
-        row.memory_bytes_max.map_or_else(unknown, |bytes| format!("{:.1}", bytes as f64 / 1_048_576.0)),
-        row.latency_p99_us.map_or_else(unknown, |us| format!("{:.2}", us as f64 / 1e3)),
-        row.threads.map_or_else(unknown, |threads| threads.to_string()),
+        row.cpu_seconds_per_million
+            .map_or_else(unknown, |cpu| format!("{cpu:.3}")),
+        row.memory_bytes_max.map_or_else(unknown, |bytes| format!(
+            "{:.1}",
+            bytes as f64 / 1_048_576.0
+        )),
+        row.latency_p99_us
+            .map_or_else(unknown, |us| format!("{:.2}", us as f64 / 1e3)),
+        row.threads
+            .map_or_else(unknown, |threads| threads.to_string()),
     )?;
     Ok(())
 }
 
-fn show_ratios(rows: &[Row], setting: Setting, other: Subject, out: &mut impl Write) -> anyhow::Result<()> {
+fn show_ratios(
+    rows: &[Row],
+    setting: Setting,
+    other: Subject,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
     let rate = ratios(rows, setting, other, |row| Some(row.records_per_second));
     let cpu = ratios(rows, setting, other, |row| row.cpu_seconds_per_million);
-    let latency = ratios(rows, setting, other, |row| row.latency_p99_us.map(|us| us as f64));
-    for (what, spread) in [("records/s", rate), ("CPU per record", cpu), ("p99 latency", latency)] {
+    let latency = ratios(rows, setting, other, |row| {
+        row.latency_p99_us.map(|us| us as f64)
+    });
+    for (what, spread) in [
+        ("records/s", rate),
+        ("CPU per record", cpu),
+        ("p99 latency", latency),
+    ] {
         let Some(spread) = spread else { continue };
         let subject = other.name();
         let setting = setting.name();
-        writeln!(out, "{setting}: {what}, native / {subject}: {:.2} ({:.2} to {:.2})", spread.median, spread.min, spread.max)?;
+        writeln!(
+            out,
+            "{setting}: {what}, native / {subject}: {:.2} ({:.2} to {:.2})",
+            spread.median, spread.min, spread.max
+        )?;
     }
     Ok(())
 }
 
 /// The ratio of the native producer's metric to another client's, in each round.
-pub(crate) fn ratios(rows: &[Row], setting: Setting, other: Subject, metric: impl Fn(&Row) -> Option<f64>) -> Option<Spread> {
+pub(crate) fn ratios(
+    rows: &[Row],
+    setting: Setting,
+    other: Subject,
+    metric: impl Fn(&Row) -> Option<f64>,
+) -> Option<Spread> {
     let find = |subject: Subject, round: u32| {
-        let row = rows.iter().find(|row| row.setting == setting.name() && row.subject == subject.name() && row.round == round)?;
+        let row = rows.iter().find(|row| {
+            row.setting == setting.name() && row.subject == subject.name() && row.round == round
+        })?;
         metric(row)
     };
     let rounds = rows.iter().map(|row| row.round).max().unwrap_or(0);
-    Spread::of((1..=rounds).filter_map(|round| Some(find(Subject::Native, round)? / find(other, round)?)))
+    Spread::of(
+        (1..=rounds).filter_map(|round| Some(find(Subject::Native, round)? / find(other, round)?)),
+    )
 }
 
 fn write(path: &Path, rows: &[Row]) -> anyhow::Result<()> {
@@ -255,7 +345,9 @@ mod tests {
             #[command(flatten)]
             args: PairedArgs,
         }
-        <Words as clap::Parser>::try_parse_from(std::iter::once(&"paired").chain(words)).unwrap().args
+        <Words as clap::Parser>::try_parse_from(std::iter::once(&"paired").chain(words))
+            .unwrap()
+            .args
     }
 
     #[test]
@@ -266,7 +358,9 @@ mod tests {
         few.check().unwrap();
         args(&["--records", "1"]).check().unwrap();
         args(&["--short-records", "0"]).check().unwrap();
-        args(&["--records", "10", "--short-records", "10"]).check().unwrap_err();
+        args(&["--records", "10", "--short-records", "10"])
+            .check()
+            .unwrap_err();
         args(&["--settings", "paced,same"]).check().unwrap_err();
         args(&["--rounds", "0"]).check().unwrap_err();
     }
@@ -276,32 +370,70 @@ mod tests {
         let pairs = [(1, 300.0, 100.0), (2, 50.0, 25.0), (3, 80.0, 80.0)];
         let mut rows: Vec<Row> = pairs
             .iter()
-            .flat_map(|(round, ours, other)| [row(*round, Subject::Native, *ours), row(*round, Subject::Java, *other)])
+            .flat_map(|(round, ours, other)| {
+                [
+                    row(*round, Subject::Native, *ours),
+                    row(*round, Subject::Java, *other),
+                ]
+            })
             .collect();
         rows.push(row(4, Subject::Native, 1.0));
-        let spread = ratios(&rows, Setting::Same, Subject::Java, |row| Some(row.records_per_second)).unwrap();
-        assert!((spread.min - 1.0).abs() < 1e-9 && (spread.median - 2.0).abs() < 1e-9 && (spread.max - 3.0).abs() < 1e-9, "{spread:?}");
+        let spread = ratios(&rows, Setting::Same, Subject::Java, |row| {
+            Some(row.records_per_second)
+        })
+        .unwrap();
+        assert!(
+            (spread.min - 1.0).abs() < 1e-9
+                && (spread.median - 2.0).abs() < 1e-9
+                && (spread.max - 3.0).abs() < 1e-9,
+            "{spread:?}"
+        );
         assert_eq!(spread.count, 3, "a round without both has no ratio");
-        assert_eq!(ratios(&rows, Setting::Same, Subject::Java, |row| row.cpu_seconds_per_million), None, "unknown is not 0");
+        assert_eq!(
+            ratios(&rows, Setting::Same, Subject::Java, |row| row
+                .cpu_seconds_per_million),
+            None,
+            "unknown is not 0"
+        );
     }
 
     #[test]
     fn six_rounds_have_all_six_orders_and_three_begin_with_each() {
         for first in 1..=6 {
-            let orders: std::collections::BTreeSet<_> = (first..first + 6).map(|round| order(&Subject::ALL[..3], round)).collect();
+            let orders: std::collections::BTreeSet<_> = (first..first + 6)
+                .map(|round| order(&Subject::ALL[..3], round))
+                .collect();
             assert_eq!(orders.len(), 6);
         }
-        let begin: std::collections::BTreeSet<_> = (1..=3).map(|round| order(&Subject::ALL[..3], round)[0]).collect();
+        let begin: std::collections::BTreeSet<_> = (1..=3)
+            .map(|round| order(&Subject::ALL[..3], round)[0])
+            .collect();
         assert_eq!(begin.len(), 3);
-        assert_eq!([order(&[], 1), order(&[Subject::Java], 2)], [vec![], vec![Subject::Java]]);
+        assert_eq!(
+            [order(&[], 1), order(&[Subject::Java], 2)],
+            [vec![], vec![Subject::Java]]
+        );
     }
 
     #[test]
     fn marginal_cpu_subtracts_the_short_run() {
-        let run = |records, cpu_seconds| Measurement { records, cpu_seconds, seconds: 1.0, ..Measurement::default() };
-        let marginal_cpu = |long, short: &Measurement| Row::new(Setting::Same, 1, 0, long, Some(short)).further_cpu_seconds_per_million;
-        assert_eq!(marginal_cpu(run(2_000_000, Some(8.0)), &run(500_000, Some(5.0))), Some(2.0));
-        assert_eq!(marginal_cpu(run(2_000_000, None), &run(500_000, Some(5.0))), None);
+        let run = |records, cpu_seconds| Measurement {
+            records,
+            cpu_seconds,
+            seconds: 1.0,
+            ..Measurement::default()
+        };
+        let marginal_cpu = |long, short: &Measurement| {
+            Row::new(Setting::Same, 1, 0, long, Some(short)).further_cpu_seconds_per_million
+        };
+        assert_eq!(
+            marginal_cpu(run(2_000_000, Some(8.0)), &run(500_000, Some(5.0))),
+            Some(2.0)
+        );
+        assert_eq!(
+            marginal_cpu(run(2_000_000, None), &run(500_000, Some(5.0))),
+            None
+        );
         assert_eq!(marginal_cpu(run(5, Some(1.0)), &run(5, Some(1.0))), None);
     }
 }

@@ -1,4 +1,5 @@
-//! Runs `chaos run` once and samples its resource usage from outside, including startup, the audit and the report.
+//! Runs `chaos run` once and samples its resource usage from outside, including startup, the audit
+//! and the report.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,26 +35,47 @@ impl Usage {
     fn sample(&mut self, process: u32) {
         let read = |file: &str| fs::read_to_string(format!("/proc/{process}/{file}")).ok();
         let ticks = read("stat").and_then(|stat| cpu_ticks(&stat));
-        self.cpu_seconds = ticks.map(|ticks| ticks as f64 / rustix::param::clock_ticks_per_second() as f64).or(self.cpu_seconds);
-        self.memory_bytes_max = read("status").and_then(|status| Some(status_number(&status, "VmHWM:")? * 1_024)).or(self.memory_bytes_max);
+        self.cpu_seconds = ticks
+            .map(|ticks| ticks as f64 / rustix::param::clock_ticks_per_second() as f64)
+            .or(self.cpu_seconds);
+        self.memory_bytes_max = read("status")
+            .and_then(|status| Some(status_number(&status, "VmHWM:")? * 1_024))
+            .or(self.memory_bytes_max);
     }
 }
 
 /// Returns user plus system time.
 fn cpu_ticks(stat: &str) -> Option<u64> {
-    Stat::from_read(stat.as_bytes()).ok().map(|stat| stat.utime + stat.stime)
+    Stat::from_read(stat.as_bytes())
+        .ok()
+        .map(|stat| stat.utime + stat.stime)
 }
 
 impl FinishedRun {
     /// `command` must start `chaos`, either directly or through a program that execs it.
-    pub(crate) async fn run(mut command: Command, plan: &str, flags: &[&str]) -> anyhow::Result<Self> {
+    pub(crate) async fn run(
+        mut command: Command,
+        plan: &str,
+        flags: &[&str],
+    ) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
-        let [plan_file, results, log] = ["plan.toml", "results", "output.txt"].map(|name| folder.path().join(name));
+        let [plan_file, results, log] =
+            ["plan.toml", "results", "output.txt"].map(|name| folder.path().join(name));
         fs::write(&plan_file, plan)?;
         let output = fs::File::create(&log)?;
-        command.arg("run").arg(&plan_file).args(flags).arg("--quiet").arg("--out").arg(&results);
-        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
-        let mut run = Run::start(&mut command).with_context(|| format!("cannot run {}", command.get_program().display()))?;
+        command
+            .arg("run")
+            .arg(&plan_file)
+            .args(flags)
+            .arg("--quiet")
+            .arg("--out")
+            .arg(&results);
+        command
+            .stdin(Stdio::null())
+            .stdout(output.try_clone()?)
+            .stderr(output);
+        let mut run = Run::start(&mut command)
+            .with_context(|| format!("cannot run {}", command.get_program().display()))?;
         let mut usage = Usage::default();
         let status = loop {
             usage.sample(run.id());
@@ -62,9 +84,19 @@ impl FinishedRun {
                 None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
-        let has_results = status.code().is_some_and(|code| EXIT_CODES_WITH_RESULTS.contains(&code));
-        ensure!(has_results, "chaos run ended with {status}:\n{}", fs::read_to_string(log).unwrap_or_default());
-        Ok(Self { json: serde_json::from_str(&fs::read_to_string(results.join("run.json"))?)?, folder, usage })
+        let has_results = status
+            .code()
+            .is_some_and(|code| EXIT_CODES_WITH_RESULTS.contains(&code));
+        ensure!(
+            has_results,
+            "chaos run ended with {status}:\n{}",
+            fs::read_to_string(log).unwrap_or_default()
+        );
+        Ok(Self {
+            json: serde_json::from_str(&fs::read_to_string(results.join("run.json"))?)?,
+            folder,
+            usage,
+        })
     }
 
     pub(crate) fn file(&self, name: &str) -> PathBuf {
@@ -76,11 +108,18 @@ impl FinishedRun {
     }
 }
 
-/// Returns `named`, or else `target/release/chaos` when this program is `target/release/examples/bench`.
+/// Returns `named`, or else `target/release/chaos` when this program is
+/// `target/release/examples/bench`.
 pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let beside = own.parent().and_then(Path::parent).map(|folder| folder.join("chaos"));
-    named.map(Path::to_owned).or(beside).context("cannot locate this program's directory; use --chaos")
+    let beside = own
+        .parent()
+        .and_then(Path::parent)
+        .map(|folder| folder.join("chaos"));
+    named
+        .map(Path::to_owned)
+        .or(beside)
+        .context("cannot locate this program's directory; use --chaos")
 }
 
 pub(crate) fn write_rows(path: &Path, rows: &[impl serde::Serialize]) -> anyhow::Result<()> {
@@ -103,6 +142,11 @@ fn the_last_sample_remains_when_the_process_is_gone() {
 #[test]
 fn cpu_time_is_user_and_system_time_without_children() {
     let other_fields = " 0".repeat(32);
-    assert_eq!(cpu_ticks(&format!("7 (a b) c) S 1 7 7 0 -1 4194304 90 0 0 0 120 30 500 600 20 0 1{other_fields}")), Some(150));
+    assert_eq!(
+        cpu_ticks(&format!(
+            "7 (a b) c) S 1 7 7 0 -1 4194304 90 0 0 0 120 30 500 600 20 0 1{other_fields}"
+        )),
+        Some(150)
+    );
     assert_eq!(cpu_ticks(""), None);
 }

@@ -1,6 +1,8 @@
-//! A stand-in for `chaos worker` that replays a recorded worker's events in real time, with its own range of producer indexes.
+//! A stand-in for `chaos worker` that replays a recorded worker's events in real time, with its own
+//! range of producer indexes.
 //!
-//! It speaks the private protocol of `src/worker/protocol.rs`. The coordinator rejects its greeting when that protocol changes.
+//! It speaks the private protocol of `src/worker/protocol.rs`. The coordinator rejects its greeting
+//! when that protocol changes.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, BufWriter, Write};
@@ -16,9 +18,14 @@ use kafka_chaos::clock::{Clock, Moment};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)\n");
+const GREETING: &str = concat!(
+    "chaos ",
+    env!("CARGO_PKG_VERSION"),
+    " (worker protocol 2)\n"
+);
 
-/// The environment variables that pass the recording's directory and the cores that the coordinator does not use.
+/// The environment variables that pass the recording's directory and the cores that the coordinator
+/// does not use.
 const RECORDING_VAR: &str = "BENCH_RECORDING";
 const CORES_VAR: &str = "BENCH_CORES";
 const EVENTS: &str = "events";
@@ -26,7 +33,8 @@ const EVENTS: &str = "events";
 /// Events are sent in batches, so that 100 stand-ins leave CPU time for the brokers.
 const SEND_EVERY: Duration = Duration::from_millis(20);
 
-/// A recording with one line per event: its time, its producer or `-`, and its JSON without the producer, the worker and the opening brace.
+/// A recording with one line per event: its time, its producer or `-`, and its JSON without the
+/// producer, the worker and the opening brace.
 pub(crate) struct Recording(TempDir);
 
 impl Recording {
@@ -41,19 +49,30 @@ impl Recording {
         Ok(Self(folder))
     }
 
-    /// Returns a command that runs its arguments on the first core, with this program as the worker executable.
+    /// Returns a command that runs its arguments on the first core, with this program as the worker
+    /// executable.
     pub(crate) fn coordinator(&self) -> anyhow::Result<Command> {
         let cores = std::thread::available_parallelism()?.get();
         ensure!(cores > 1, "the replay needs two cores");
         let mut command = Command::new("taskset");
-        command.args(["-c", "0"]).env("CHAOS_MEMBER_PROGRAM", std::env::current_exe()?);
-        command.env(RECORDING_VAR, self.0.path()).env(CORES_VAR, format!("1-{}", cores - 1));
+        command
+            .args(["-c", "0"])
+            .env("CHAOS_MEMBER_PROGRAM", std::env::current_exe()?);
+        command
+            .env(RECORDING_VAR, self.0.path())
+            .env(CORES_VAR, format!("1-{}", cores - 1));
         Ok(command)
     }
 
     pub(crate) fn delay_max_us(&self, workers: u64) -> anyhow::Result<u64> {
-        let delay = |worker: u64| anyhow::Ok(fs::read_to_string(self.0.path().join(worker.to_string()))?.parse::<u64>()?);
-        (1..=workers).try_fold(0, |max, worker| Ok(delay(worker).with_context(|| format!("worker {worker} did not finish"))?.max(max)))
+        let delay = |worker: u64| {
+            anyhow::Ok(fs::read_to_string(self.0.path().join(worker.to_string()))?.parse::<u64>()?)
+        };
+        (1..=workers).try_fold(0, |max, worker| {
+            Ok(delay(worker)
+                .with_context(|| format!("worker {worker} did not finish"))?
+                .max(max))
+        })
     }
 }
 
@@ -63,15 +82,33 @@ fn recording_line(line: &str) -> anyhow::Result<Option<String>> {
     if event.remove("worker") != Some(json!(1)) || event["fact"] == "worker" {
         return Ok(None);
     }
-    let producer = event.remove("producer").map_or_else(|| "-".to_owned(), |producer| producer.to_string());
-    Ok(Some(format!("{} {producer} {}", event["time_us"], &serde_json::to_string(&event)?[1..])))
+    let producer = event
+        .remove("producer")
+        .map_or_else(|| "-".to_owned(), |producer| producer.to_string());
+    Ok(Some(format!(
+        "{} {producer} {}",
+        event["time_us"],
+        &serde_json::to_string(&event)?[1..]
+    )))
 }
 
 /// Returns the event's time and its message.
 fn message(line: &str, worker: u32, first_producer: u64) -> anyhow::Result<(i64, String)> {
-    let [time, producer, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else { bail!("the recording is damaged") };
-    let producer = if producer == "-" { String::new() } else { format!(r#""producer":{},"#, first_producer + producer.parse::<u64>()?) };
-    Ok((time.parse()?, format!("{{\"Event\":{{\"worker\":{worker},{producer}{rest}}}\n")))
+    let [time, producer, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
+        bail!("the recording is damaged")
+    };
+    let producer = if producer == "-" {
+        String::new()
+    } else {
+        format!(
+            r#""producer":{},"#,
+            first_producer + producer.parse::<u64>()?
+        )
+    };
+    Ok((
+        time.parse()?,
+        format!("{{\"Event\":{{\"worker\":{worker},{producer}{rest}}}\n"),
+    ))
 }
 
 struct Worker {
@@ -81,15 +118,24 @@ struct Worker {
 
 /// Serves the coordinator on standard input until it closes the stream.
 pub(crate) fn serve(worker: u32) -> anyhow::Result<()> {
-    let folder = PathBuf::from(std::env::var_os(RECORDING_VAR).context("this command is started by `bench scale`")?);
+    let folder = PathBuf::from(
+        std::env::var_os(RECORDING_VAR).context("this command is started by `bench scale`")?,
+    );
     let moved = Command::new("taskset")
-        .args(["-cp", &std::env::var(CORES_VAR)?, &std::process::id().to_string()])
+        .args([
+            "-cp",
+            &std::env::var(CORES_VAR)?,
+            &std::process::id().to_string(),
+        ])
         .stdout(Stdio::null())
         .status()?;
     ensure!(moved.success(), "taskset failed");
     let stream = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
     let commands = BufReader::new(stream.try_clone()?);
-    let this = Worker { clock: Clock::real(), stream: Mutex::new(stream) };
+    let this = Worker {
+        clock: Clock::real(),
+        stream: Mutex::new(stream),
+    };
     this.send(GREETING)?;
     let (load, load_commands) = mpsc::channel();
     std::thread::scope(|scope| {
@@ -98,23 +144,36 @@ pub(crate) fn serve(worker: u32) -> anyhow::Result<()> {
         if let Err(error) = &played {
             this.send(&format!("{}\n", json!({"Failed": format!("{error:#}")})))?;
         }
-        reader.join().ok().context("the reader panicked")?.and(played)
+        reader
+            .join()
+            .ok()
+            .context("the reader panicked")?
+            .and(played)
     })
 }
 
 impl Worker {
     fn send(&self, lines: &str) -> std::io::Result<()> {
-        self.stream.lock().unwrap_or_else(PoisonError::into_inner).write_all(lines.as_bytes())
+        self.stream
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .write_all(lines.as_bytes())
     }
 
-    #[allow(clippy::needless_pass_by_value, reason = "dropping the sender ends the replay")]
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "dropping the sender ends the replay"
+    )]
     fn read(&self, commands: impl BufRead, load: mpsc::Sender<Value>) -> anyhow::Result<()> {
         for line in commands.lines() {
             let mut command: Value = serde_json::from_str(&line?)?;
             if let Some(ping) = command.get("Ping") {
                 let now = self.clock.now();
                 let unix_us = self.clock.unix_time_of(now).as_micros() as i64;
-                self.send(&format!("{}\n", json!({"Pong": {"ping": ping, "clock": now.0, "unix_us": unix_us}})))?;
+                self.send(&format!(
+                    "{}\n",
+                    json!({"Pong": {"ping": ping, "clock": now.0, "unix_us": unix_us}})
+                ))?;
             } else {
                 load.send(command["Load"].take())?;
             }
@@ -122,8 +181,19 @@ impl Worker {
         Ok(())
     }
 
-    fn play(&self, folder: &Path, worker: u32, commands: &mpsc::Receiver<Value>) -> anyhow::Result<()> {
-        let next = |pointer: &str| commands.recv()?.pointer(pointer).and_then(Value::as_u64).with_context(|| format!("expected {pointer}"));
+    fn play(
+        &self,
+        folder: &Path,
+        worker: u32,
+        commands: &mpsc::Receiver<Value>,
+    ) -> anyhow::Result<()> {
+        let next = |pointer: &str| {
+            commands
+                .recv()?
+                .pointer(pointer)
+                .and_then(Value::as_u64)
+                .with_context(|| format!("expected {pointer}"))
+        };
         let first_producer = next("/Prepare/share/fleet/1/start")?;
         self.send("\"Ready\"\n")?;
         let steady = Moment(next("/Start/steady")?);
@@ -146,7 +216,10 @@ impl Worker {
             self.send(&message)?;
             delay_max_us = delay_max_us.max(if is_finishing { 0 } else { now_us() - due_us });
         }
-        ensure!(is_finishing || commands.iter().any(is_finish), "the coordinator is gone");
+        ensure!(
+            is_finishing || commands.iter().any(is_finish),
+            "the coordinator is gone"
+        );
         fs::write(folder.join(worker.to_string()), delay_max_us.to_string())?;
         Ok(self.send("\"Drained\"\n{\"Done\":{\"refused\":0,\"transactions\":{}}}\n")?)
     }
@@ -155,14 +228,24 @@ impl Worker {
 #[test]
 fn the_protocol_is_that_of_the_real_worker() {
     let protocol = GREETING[GREETING.find('(').unwrap()..].trim_end();
-    assert!(include_str!("../../src/worker/protocol.rs").contains(protocol), "adapt the stand-in, and run `bench scale --cases replay`");
+    assert!(
+        include_str!("../../src/worker/protocol.rs").contains(protocol),
+        "adapt the stand-in, and run `bench scale --cases replay`"
+    );
 }
 
 #[test]
 fn an_event_is_replayed_with_another_worker_and_producer() {
-    let event = |worker, producer| json!({"time_us": -5, "worker": worker, "fact": "first_ack", "group": "a b", "producer": producer});
+    let event = |worker, producer| {
+        json!(
+            {"time_us": -5, "worker": worker, "fact": "first_ack", "group": "a b", "producer": producer}
+        )
+    };
     let line = recording_line(&event(1, 7).to_string()).unwrap().unwrap();
     let (time_us, text) = message(&line, 3, 2_000).unwrap();
-    assert_eq!((time_us, serde_json::from_str::<Value>(&text).unwrap()), (-5, json!({"Event": event(3, 2_007)})));
+    assert_eq!(
+        (time_us, serde_json::from_str::<Value>(&text).unwrap()),
+        (-5, json!({"Event": event(3, 2_007)}))
+    );
     assert_eq!(recording_line(&event(0, 7).to_string()).unwrap(), None);
 }

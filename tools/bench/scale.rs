@@ -1,4 +1,5 @@
-//! Measures how the CPU time and memory of `chaos run` scale with producers, partitions, duration and workers.
+//! Measures how the CPU time and memory of `chaos run` scale with producers, partitions, duration
+//! and workers.
 
 use std::fs;
 use std::io::Write;
@@ -68,8 +69,14 @@ pub(crate) async fn run(args: &ScaleArgs, out: &mut impl Write) -> anyhow::Resul
     fs::create_dir_all(&args.out)?;
     let chaos = program(args.chaos.as_deref())?;
     let mut rows = Vec::new();
-    for case in if args.cases.is_empty() { Case::value_variants() } else { &args.cases } {
-        let row = measure(*case, &chaos, &args.kafka).await.with_context(|| format!("case {case:?}"))?;
+    for case in if args.cases.is_empty() {
+        Case::value_variants()
+    } else {
+        &args.cases
+    } {
+        let row = measure(*case, &chaos, &args.kafka)
+            .await
+            .with_context(|| format!("case {case:?}"))?;
         writeln!(out, "{}", serde_json::to_string(&row)?)?;
         rows.push(row);
         write_rows(&args.out.join(FILE), &rows)?;
@@ -80,10 +87,19 @@ pub(crate) async fn run(args: &ScaleArgs, out: &mut impl Write) -> anyhow::Resul
 async fn measure(case: Case, chaos: &Path, kafka: &str) -> anyhow::Result<Row> {
     let flags = ["--kafka", kafka, "--set", "event-compression=gzip"];
     let (finished, stream_delay_max_us) = match case {
-        Case::Replay => replay(chaos, kafka, &flags).await.map(|(finished, delay)| (finished, Some(delay)))?,
-        _ => (FinishedRun::run(Command::new(chaos), &plan_of(case), &flags).await?, None),
+        Case::Replay => replay(chaos, kafka, &flags)
+            .await
+            .map(|(finished, delay)| (finished, Some(delay)))?,
+        _ => (
+            FinishedRun::run(Command::new(chaos), &plan_of(case), &flags).await?,
+            None,
+        ),
     };
-    ensure!(finished.number("/facts_lost") == Some(0), "events were dropped: {}", finished.json["reasons"]);
+    ensure!(
+        finished.number("/facts_lost") == Some(0),
+        "events were dropped: {}",
+        finished.json["reasons"]
+    );
     Ok(Row {
         case,
         records_ok: finished.number("/totals/ok"),
@@ -94,19 +110,30 @@ async fn measure(case: Case, chaos: &Path, kafka: &str) -> anyhow::Result<Row> {
     })
 }
 
-/// Records one real worker and replays it as many workers. The audit is off because the replayed records are not in Kafka.
+/// Records one real worker and replays it as many workers. The audit is off because the replayed
+/// records are not in Kafka.
 async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(FinishedRun, u64)> {
     let count = |workers: u64| format!("producers.*.count={}", workers * PRODUCERS_PER_WORKER);
-    let recorded =
-        FinishedRun::run(Command::new(chaos), &plan_of(Case::Replay), &["--kafka", kafka, "--set", &count(1), "--workers", "1"]).await?;
+    let recorded = FinishedRun::run(
+        Command::new(chaos),
+        &plan_of(Case::Replay),
+        &["--kafka", kafka, "--set", &count(1), "--workers", "1"],
+    )
+    .await?;
     let recording = Recording::of(&recorded.file("facts.jsonl"))?;
     let mut on_one_core = recording.coordinator()?;
     on_one_core.arg(chaos);
     let count = count(WORKERS);
     let workers = WORKERS.to_string();
-    let finished =
-        FinishedRun::run(on_one_core, &plan_of(Case::Replay), &[flags, &["--set", &count, "--workers", &workers]].concat()).await?;
-    let expected = recorded.number("/totals/ok").map(|records| records * WORKERS);
+    let finished = FinishedRun::run(
+        on_one_core,
+        &plan_of(Case::Replay),
+        &[flags, &["--set", &count, "--workers", &workers]].concat(),
+    )
+    .await?;
+    let expected = recorded
+        .number("/totals/ok")
+        .map(|records| records * WORKERS);
     ensure!(
         finished.number("/totals/ok") == expected,
         "expected {expected:?} records: {} {}",
@@ -126,7 +153,8 @@ fn plan_of(case: Case) -> String {
         Case::Kill => "name = 'scale'
             cluster = { nodes = 3, network = 'host' }
             topic = [{ name = 't', partitions = 60, replication = 3 }]
-            producers = [{ name = 'p', count = 2000, topics = ['t'], rate = '15/min', ramp = '5s', record = { keys = 10000 } }]
+            producers = [{ name = 'p', count = 2000, topics = ['t'], rate = '15/min', ramp = '5s', \
+                       record = { keys = 10000 } }]
             phases = { warmup = '15s', steady = '10s', recovery = '30s' }
             step = [{ at = '0s', restart = { broker = 2, how = 'kill', down = '4s' } }]"
             .to_owned(),
@@ -134,7 +162,8 @@ fn plan_of(case: Case) -> String {
             "name = 'scale'
             cluster = {{ nodes = 3, network = 'host' }}
             topic = [{{ name = 't', partitions = {partitions}, replication = 1 }}]
-            producers = [{{ name = 'p', count = {producers}, topics = ['t'], rate = '4/s', record = {{ keys = 10000 }} }}]
+            producers = [{{ name = 'p', count = {producers}, topics = ['t'], rate = '4/s', record \
+             = {{ keys = 10000 }} }}]
             phases = {{ warmup = '5s', steady = '{}s', recovery = '0s' }}",
             seconds - 5
         ),
@@ -145,6 +174,10 @@ fn plan_of(case: Case) -> String {
 fn every_plan_is_valid() {
     for case in Case::value_variants() {
         let parsed = kafka_chaos::plan::read("scale.toml", &plan_of(*case));
-        assert_eq!(parsed.err().map(|problems| problems.render(false)), None, "{case:?}");
+        assert_eq!(
+            parsed.err().map(|problems| problems.render(false)),
+            None,
+            "{case:?}"
+        );
     }
 }

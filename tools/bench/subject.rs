@@ -75,7 +75,8 @@ impl Setting {
         }
     }
 
-    /// Properties that have the same name in all clients. The large batch size is librdkafka's default.
+    /// Properties that have the same name in all clients. The large batch size is librdkafka's
+    /// default.
     pub(crate) fn shared_properties(self) -> Vec<(&'static str, &'static str)> {
         let batch_size = match self {
             Self::Same | Self::Paced => "1000000",
@@ -83,24 +84,39 @@ impl Setting {
             Self::Defaults => return Vec::new(),
         };
         let in_flight = ("max.in.flight.requests.per.connection", "5");
-        vec![("acks", "all"), ("linger.ms", "5"), ("batch.size", batch_size), ("enable.idempotence", "false"), in_flight]
+        vec![
+            ("acks", "all"),
+            ("linger.ms", "5"),
+            ("batch.size", batch_size),
+            ("enable.idempotence", "false"),
+            in_flight,
+        ]
     }
 
-    /// Equivalent properties under each client's own names: a 64 MiB buffer, and the system's socket buffers, which are librdkafka's
-    /// default.
-    pub(crate) fn own_properties(self, subject: Subject) -> &'static [(&'static str, &'static str)] {
+    /// Equivalent properties under each client's own names: a 64 MiB buffer, and the system's
+    /// socket buffers, which are librdkafka's default.
+    pub(crate) fn own_properties(
+        self,
+        subject: Subject,
+    ) -> &'static [(&'static str, &'static str)] {
         match subject {
             _ if self == Self::Defaults => &[],
-            Subject::Native | Subject::Java => {
-                &[("buffer.memory", "67108864"), ("send.buffer.bytes", "-1"), ("receive.buffer.bytes", "-1")]
-            }
+            Subject::Native | Subject::Java => &[
+                ("buffer.memory", "67108864"),
+                ("send.buffer.bytes", "-1"),
+                ("receive.buffer.bytes", "-1"),
+            ],
             Subject::Librdkafka => &[
                 ("queue.buffering.max.kbytes", "65536"),
                 ("queue.buffering.max.messages", "0"),
                 ("socket.send.buffer.bytes", "0"),
                 ("socket.receive.buffer.bytes", "0"),
             ],
-            Subject::FranzGo => &[("buffer.memory", "67108864"), ("max.buffered.records", "100000000"), ("compression.type", "none")],
+            Subject::FranzGo => &[
+                ("buffer.memory", "67108864"),
+                ("max.buffered.records", "100000000"),
+                ("compression.type", "none"),
+            ],
         }
     }
 
@@ -144,30 +160,66 @@ pub(crate) struct Job<'a> {
 
 impl<'a> Job<'a> {
     /// Records without keys, at the maximum rate.
-    pub(crate) fn new(destination: Destination<'a>, topic: &'a str, records: u64, record_bytes: u64, properties: &'a [String]) -> Self {
-        Self { destination, topic, records, record_bytes, properties, keys: None, values: None, files: None, rate: None }
+    pub(crate) fn new(
+        destination: Destination<'a>,
+        topic: &'a str,
+        records: u64,
+        record_bytes: u64,
+        properties: &'a [String],
+    ) -> Self {
+        Self {
+            destination,
+            topic,
+            records,
+            record_bytes,
+            properties,
+            keys: None,
+            values: None,
+            files: None,
+            rate: None,
+        }
     }
 }
 
 /// Runs a subject in a process of its own.
 pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
     let measured = match subject {
-        Subject::Native | Subject::Librdkafka | Subject::FranzGo => run_process(subject, job).await?,
+        Subject::Native | Subject::Librdkafka | Subject::FranzGo => {
+            run_process(subject, job).await?
+        }
         Subject::Java => java::run(job).await?,
     };
     let lost = job.records - measured.records.min(job.records);
-    ensure!(lost == 0 && measured.failed == 0, "{}: {lost} of {} records were not acknowledged", subject.name(), job.records);
+    ensure!(
+        lost == 0 && measured.failed == 0,
+        "{}: {lost} of {} records were not acknowledged",
+        subject.name(),
+        job.records
+    );
     Ok(measured)
 }
 
 /// The command of a subject other than Java, without its load.
-pub(crate) fn process_of(subject: Subject, destination: Destination<'_>) -> anyhow::Result<Command> {
+pub(crate) fn process_of(
+    subject: Subject,
+    destination: Destination<'_>,
+) -> anyhow::Result<Command> {
     if subject == Subject::Librdkafka && !cfg!(feature = "librdkafka") {
         bail!("this program was built without librdkafka: build it with --features librdkafka");
     }
     let is_go = subject == Subject::FranzGo;
-    ensure!(!is_go || Path::new(FRANZ_GO).exists(), "franz-go is not built: run examples/build franz-go-bench");
-    let mut command = command_on(destination.core, if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
+    ensure!(
+        !is_go || Path::new(FRANZ_GO).exists(),
+        "franz-go is not built: run examples/build franz-go-bench"
+    );
+    let mut command = command_on(
+        destination.core,
+        if is_go {
+            FRANZ_GO.into()
+        } else {
+            std::env::current_exe()?
+        },
+    );
     command.args((!is_go).then(|| subject.name()));
     Ok(command)
 }
@@ -175,10 +227,23 @@ pub(crate) fn process_of(subject: Subject, destination: Destination<'_>) -> anyh
 async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
     let mut command = process_of(subject, job.destination)?;
     command.args(job.rate.map(|rate| format!("--rate={rate}")));
-    command.args(["--bootstrap", job.destination.bootstrap, "--topic", job.topic]);
-    command.args(["--records", &job.records.to_string(), "--record-bytes", &job.record_bytes.to_string()]);
+    command.args([
+        "--bootstrap",
+        job.destination.bootstrap,
+        "--topic",
+        job.topic,
+    ]);
+    command.args([
+        "--records",
+        &job.records.to_string(),
+        "--record-bytes",
+        &job.record_bytes.to_string(),
+    ]);
     command.args(job.keys.map(|keys| format!("--keys={keys}")));
-    command.args(job.values.map(|file| format!("--values={}", file.display())));
+    command.args(
+        job.values
+            .map(|file| format!("--values={}", file.display())),
+    );
     for property in job.properties {
         command.args(["--set", property]);
     }
@@ -187,7 +252,11 @@ async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measureme
 
 /// A command whose process is killed when it is dropped. With `core`, it runs only there.
 pub(crate) fn command_on(core: Option<u32>, program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(if core.is_some() { OsStr::new("taskset") } else { program.as_ref() });
+    let mut command = Command::new(if core.is_some() {
+        OsStr::new("taskset")
+    } else {
+        program.as_ref()
+    });
     if let Some(core) = core {
         command.args(["-c", &core.to_string()]).arg(program);
     }
@@ -197,8 +266,16 @@ pub(crate) fn command_on(core: Option<u32>, program: impl AsRef<OsStr>) -> Comma
 
 /// Runs a process that prints its measurement.
 pub(crate) async fn results_of(name: &str, mut command: Command) -> anyhow::Result<Measurement> {
-    let output = command.stdout(Stdio::piped()).spawn()?.wait_with_output().await?;
-    ensure!(output.status.success(), "{name} ended with {}", output.status);
+    let output = command
+        .stdout(Stdio::piped())
+        .spawn()?
+        .wait_with_output()
+        .await?;
+    ensure!(
+        output.status.success(),
+        "{name} ended with {}",
+        output.status
+    );
     serde_json::from_slice(&output.stdout).with_context(|| format!("{name} printed no results"))
 }
 
@@ -211,8 +288,14 @@ mod tests {
     #[test]
     fn the_native_producer_accepts_every_property() {
         for setting in Setting::ALL {
-            let split = |text: String| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
-            let properties = setting.properties(Subject::Native).filter_map(split).collect();
+            let split = |text: String| {
+                text.split_once('=')
+                    .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            };
+            let properties = setting
+                .properties(Subject::Native)
+                .filter_map(split)
+                .collect();
             ProducerConfig::from_properties(&properties).unwrap();
         }
     }

@@ -1,9 +1,10 @@
-//! Compares the native producer with Java's, metric by metric: within the tolerance set by Java's own variation, outside it, or unknown.
-//! Pure.
+//! Compares the native producer with Java's, metric by metric: within the tolerance set by Java's
+//! own variation, outside it, or unknown. Pure.
 //!
-//! All producers of a run see the same fault, so only values of the same run are paired. Both the median and the 95th percentile of the
-//! native-Java differences are checked, so that a few outliers are not hidden. An event that never occurred has no value; the share of such
-//! producers is checked separately.
+//! All producers of a run see the same fault, so only values of the same run are paired. Both the
+//! median and the 95th percentile of the native-Java differences are checked, so that a few
+//! outliers are not hidden. An event that never occurred has no value; the share of such producers
+//! is checked separately.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +22,16 @@ const JUDGED: [Metric; 7] = [
     Metric::PartitionsStalled,
     Metric::FirstUseAfterRefresh,
 ];
-/// Metrics that are shown but not judged, because they depend on where in a client's refresh period the topic grew.
+/// Metrics that are shown but not judged, because they depend on where in a client's refresh period
+/// the topic grew.
 const SHOWN: [Metric; 1] = [Metric::FirstUse];
 
-/// Minimum number of pairs on either side. With fewer, two Java producers that agree by chance would fail the native one.
+/// Minimum number of pairs on either side. With fewer, two Java producers that agree by chance
+/// would fail the native one.
 pub(crate) const PAIRS_MIN: usize = 3;
-/// How many times the tolerance the p95 of the native-Java differences may be. With 1, identical clients would fail more than half of all
-/// comparisons: with three native producers among nine, one of the two extremes is usually native.
+/// How many times the tolerance the p95 of the native-Java differences may be. With 1, identical
+/// clients would fail more than half of all comparisons: with three native producers among nine,
+/// one of the two extremes is usually native.
 pub(crate) const P95_FACTOR_MAX: f64 = 2.0;
 
 /// Allowance for floating-point rounding when shares are compared.
@@ -71,7 +75,8 @@ pub(crate) struct ValueCounts {
 #[derive(Clone, Debug)]
 pub(crate) struct Comparison {
     pub(crate) subject: ComparisonKey,
-    /// By client, over all producers and runs, with `never` as infinity. A client without a known value is absent.
+    /// By client, over all producers and runs, with `never` as infinity. A client without a known
+    /// value is absent.
     pub(crate) clients: BTreeMap<String, Spread>,
     /// By client, over all runs.
     pub(crate) value_counts: BTreeMap<String, ValueCounts>,
@@ -81,7 +86,8 @@ pub(crate) struct Comparison {
     pub(crate) p95_difference: Option<f64>,
     /// The second Java group minus the first, likewise.
     pub(crate) control: Option<Spread>,
-    /// The 95th percentile of the absolute differences between Java producers; `None` with too few pairs.
+    /// The 95th percentile of the absolute differences between Java producers; `None` with too few
+    /// pairs.
     pub(crate) tolerance: Option<f64>,
     pub(crate) verdict: Verdict,
 }
@@ -89,10 +95,17 @@ pub(crate) struct Comparison {
 /// Compares all subjects of the usable runs, in subject order.
 pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
     let used = BTreeMap::from_iter(store.used().map(|run| (run.run_key(), run)));
-    let is_usable = |row: &MetricRow| used.get(&run_key_of(row)).is_some_and(|run| !run.hides(row.metric));
+    let is_usable = |row: &MetricRow| {
+        used.get(&run_key_of(row))
+            .is_some_and(|run| !run.hides(row.metric))
+    };
     let mut subjects: BTreeMap<ComparisonKey, Vec<&MetricRow>> = BTreeMap::new();
     let is_compared = |metric| JUDGED.contains(metric) || SHOWN.contains(metric);
-    for row in store.metrics.iter().filter(|row| is_compared(&row.metric) && is_usable(row)) {
+    for row in store
+        .metrics
+        .iter()
+        .filter(|row| is_compared(&row.metric) && is_usable(row))
+    {
         let subject = ComparisonKey {
             plan: row.plan.clone(),
             kafka: row.kafka.clone(),
@@ -102,7 +115,10 @@ pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
         };
         subjects.entry(subject).or_default().push(row);
     }
-    subjects.into_iter().map(|(subject, rows)| comparison(subject, &rows)).collect()
+    subjects
+        .into_iter()
+        .map(|(subject, rows)| comparison(subject, &rows))
+        .collect()
 }
 
 fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
@@ -110,13 +126,30 @@ fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
     let mut value_counts: BTreeMap<String, ValueCounts> = BTreeMap::new();
     let mut by_run: BTreeMap<u32, BTreeMap<&str, Vec<f64>>> = BTreeMap::new();
     for row in rows {
-        let shown = row.values.0.iter().filter_map(|value| if *value == MetricValue::Never { Some(f64::INFINITY) } else { number(value) });
-        by_client.entry(row.client.clone()).or_default().extend(shown);
+        let shown = row.values.0.iter().filter_map(|value| {
+            if *value == MetricValue::Never {
+                Some(f64::INFINITY)
+            } else {
+                number(value)
+            }
+        });
+        by_client
+            .entry(row.client.clone())
+            .or_default()
+            .extend(shown);
         for value in &row.values.0 {
-            value_counts.entry(row.client.clone()).or_default().count(*value);
+            value_counts
+                .entry(row.client.clone())
+                .or_default()
+                .count(*value);
         }
         let numbers = row.values.0.iter().filter_map(number);
-        by_run.entry(row.repeat).or_default().entry(row.client.as_str()).or_default().extend(numbers);
+        by_run
+            .entry(row.repeat)
+            .or_default()
+            .entry(row.client.as_str())
+            .or_default()
+            .extend(numbers);
     }
     let mut ours = Vec::new();
     let mut pairs = Vec::new();
@@ -130,19 +163,38 @@ fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
             pairs.extend(java[index + 1..].iter().map(|other| (value - other).abs()));
         }
     }
-    let clients = by_client.into_iter().filter_map(|(client, values)| Some((client, Spread::of(values)?))).collect();
+    let clients = by_client
+        .into_iter()
+        .filter_map(|(client, values)| Some((client, Spread::of(values)?)))
+        .collect();
     let p95_difference = p95(ours.iter().map(|difference| difference.abs()).collect());
     let tolerance = p95(pairs).map(|tolerance| tolerance.max(min_tolerance(subject.metric)));
     let ours = Spread::of(ours);
     let control = Spread::of(control);
-    let verdict =
-        if JUDGED.contains(&subject.metric) { verdict(&value_counts, ours, p95_difference, tolerance) } else { Verdict::NotJudged };
-    Comparison { subject, clients, value_counts, ours, p95_difference, control, tolerance, verdict }
+    let verdict = if JUDGED.contains(&subject.metric) {
+        verdict(&value_counts, ours, p95_difference, tolerance)
+    } else {
+        Verdict::NotJudged
+    };
+    Comparison {
+        subject,
+        clients,
+        value_counts,
+        ours,
+        p95_difference,
+        control,
+        tolerance,
+        verdict,
+    }
 }
 
 /// The minimum tolerance: a periodic request can fit into the same interval once more or once less.
 fn min_tolerance(metric: Metric) -> f64 {
-    if metric == Metric::MetadataRequests { 1.0 } else { 0.0 }
+    if metric == Metric::MetadataRequests {
+        1.0
+    } else {
+        0.0
+    }
 }
 
 fn verdict(
@@ -156,16 +208,30 @@ fn verdict(
     if nevers != Verdict::Within {
         return nevers;
     }
-    if [NATIVE, REFERENCE, CONTROL].map(of).iter().all(|value_counts| value_counts.numbers == 0 && value_counts.nevers > 0) {
+    if [NATIVE, REFERENCE, CONTROL]
+        .map(of)
+        .iter()
+        .all(|value_counts| value_counts.numbers == 0 && value_counts.nevers > 0)
+    {
         return Verdict::Within;
     }
     of_numbers(ours, p95_difference, tolerance)
 }
 
 /// Judges the numeric values. A non-finite input gives `Unknown`, never `Within`.
-fn of_numbers(ours: Option<Spread>, p95_difference: Option<f64>, tolerance: Option<f64>) -> Verdict {
-    let (Some(ours), Some(p95_difference), Some(tolerance)) = (ours, p95_difference, tolerance) else { return Verdict::Unknown };
-    if ![ours.median, p95_difference, tolerance].into_iter().all(f64::is_finite) {
+fn of_numbers(
+    ours: Option<Spread>,
+    p95_difference: Option<f64>,
+    tolerance: Option<f64>,
+) -> Verdict {
+    let (Some(ours), Some(p95_difference), Some(tolerance)) = (ours, p95_difference, tolerance)
+    else {
+        return Verdict::Unknown;
+    };
+    if ![ours.median, p95_difference, tolerance]
+        .into_iter()
+        .all(f64::is_finite)
+    {
         return Verdict::Unknown;
     }
     if ours.median < -tolerance {
@@ -187,8 +253,12 @@ fn of_nevers(ours: ValueCounts, java: ValueCounts, control: ValueCounts) -> Verd
     if ours.known() * (java.known() + control.known()) < PAIRS_MIN {
         return Verdict::Unknown;
     }
-    let (Some(own), Some(both)) = (ours.share(), java.and(control).share()) else { return Verdict::Unknown };
-    let (Some(one), Some(other)) = (java.share(), control.share()) else { return Verdict::Unknown };
+    let (Some(own), Some(both)) = (ours.share(), java.and(control).share()) else {
+        return Verdict::Unknown;
+    };
+    let (Some(one), Some(other)) = (java.share(), control.share()) else {
+        return Verdict::Unknown;
+    };
     let tolerance = (one - other).abs() + SHARE_ROUNDING;
     if own < both - tolerance {
         Verdict::Below
@@ -210,7 +280,11 @@ impl ValueCounts {
 
     /// The sum of both.
     pub(crate) fn and(self, other: Self) -> Self {
-        Self { numbers: self.numbers + other.numbers, nevers: self.nevers + other.nevers, unknown: self.unknown + other.unknown }
+        Self {
+            numbers: self.numbers + other.numbers,
+            nevers: self.nevers + other.nevers,
+            unknown: self.unknown + other.unknown,
+        }
     }
 
     /// Producers that had a value.
@@ -224,16 +298,24 @@ impl ValueCounts {
     }
 }
 
-/// The 95th percentile by nearest rank, which is the maximum for fewer than 20 values; `None` with too few values.
+/// The 95th percentile by nearest rank, which is the maximum for fewer than 20 values; `None` with
+/// too few values.
 fn p95(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     let rank = (values.len() * 95).div_ceil(100);
-    if values.len() < PAIRS_MIN { None } else { values.get(rank - 1).copied() }
+    if values.len() < PAIRS_MIN {
+        None
+    } else {
+        values.get(rank - 1).copied()
+    }
 }
 
 /// Each value minus each of the others.
 fn differences(values: &[f64], from: &[f64]) -> Vec<f64> {
-    values.iter().flat_map(|value| from.iter().map(move |other| value - other)).collect()
+    values
+        .iter()
+        .flat_map(|value| from.iter().map(move |other| value - other))
+        .collect()
 }
 
 fn number(value: &MetricValue) -> Option<f64> {
@@ -264,23 +346,36 @@ pub(crate) struct RequestCounts {
     pub(crate) agree: Option<bool>,
 }
 
-/// Each producer's counts in each usable run. They are compared per producer, because errors could cancel out in a sum.
+/// Each producer's counts in each usable run. They are compared per producer, because errors could
+/// cancel out in a sum.
 ///
-/// The counts agree if they are equal or, in a run that takes nodes down, if brokers <= own <= brokers + cut off.
+/// The counts agree if they are equal or, in a run that takes nodes down, if brokers <= own <=
+/// brokers + cut off.
 pub(crate) fn counts(store: &Store) -> Vec<RequestCounts> {
     store.used().flat_map(|run| counts_of(store, run)).collect()
 }
 
 fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
-    let rows: Vec<&MetricRow> = store.metrics.iter().filter(|row| run_key_of(row) == run.run_key()).collect();
+    let rows: Vec<&MetricRow> = store
+        .metrics
+        .iter()
+        .filter(|row| run_key_of(row) == run.run_key())
+        .collect();
     let mut all = Vec::new();
-    for row in rows.iter().filter(|row| row.metric == Metric::MetadataRequests) {
+    for row in rows
+        .iter()
+        .filter(|row| row.metric == Metric::MetadataRequests)
+    {
         let of = |metric, producer: usize| {
-            let same = rows.iter().find(|other| other.metric == metric && other.client == row.client && other.group == row.group)?;
+            let same = rows.iter().find(|other| {
+                other.metric == metric && other.client == row.client && other.group == row.group
+            })?;
             number(same.values.0.get(producer)?)
         };
         for (producer, brokers) in row.values.0.iter().enumerate() {
-            let Some(brokers) = number(brokers) else { continue };
+            let Some(brokers) = number(brokers) else {
+                continue;
+            };
             let own = of(Metric::MetadataRequestsOwn, producer);
             let cut_off = of(Metric::MetadataRequestsCutOff, producer);
             let agree = match (own, cut_off) {
@@ -292,7 +387,18 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
             let kafka = run.kafka.clone();
             let client = row.client.clone();
             let group = row.group.clone();
-            all.push(RequestCounts { plan, kafka, repeat: run.repeat, client, group, producer, brokers, own, cut_off, agree });
+            all.push(RequestCounts {
+                plan,
+                kafka,
+                repeat: run.repeat,
+                client,
+                group,
+                producer,
+                brokers,
+                own,
+                cut_off,
+                agree,
+            });
         }
     }
     all

@@ -1,5 +1,5 @@
-//! The stored results: `runs.csv` has a row per run, and `figures.csv` a row per run, client, group and metric. The pages are generated
-//! from these files.
+//! The stored results: `runs.csv` has a row per run, and `figures.csv` a row per run, client, group
+//! and metric. The pages are generated from these files.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,7 +11,8 @@ use kafka_chaos::record::files::replace;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A slow baseline raises a group's outage threshold. Above this, the clients' outages are not comparable.
+/// A slow baseline raises a group's outage threshold. Above this, the clients' outages are not
+/// comparable.
 pub(crate) const OUTAGE_THRESHOLD_MAX_MS: u64 = 1_000;
 
 /// Identifies a run by plan, Kafka version and repetition.
@@ -35,7 +36,8 @@ pub(crate) struct RunRow {
     pub(crate) reasons: String,
     /// Why its metrics are unreliable, apart from lateness; empty if they are reliable.
     pub(crate) distrust: String,
-    /// The load generator's p99 lateness in the baseline, in milliseconds. Empty if it is unknown or records have no due times.
+    /// The load generator's p99 lateness in the baseline, in milliseconds. Empty if it is unknown
+    /// or records have no due times.
     pub(crate) late_ms: Option<u64>,
     pub(crate) attempts: u32,
     /// The groups that a client could not run, with the reasons.
@@ -56,18 +58,34 @@ pub(crate) struct RunRow {
 
 impl RunRow {
     pub(crate) fn run_key(&self) -> RunKey {
-        RunKey { plan: self.plan.clone(), kafka: self.kafka.clone(), repeat: self.repeat }
+        RunKey {
+            plan: self.plan.clone(),
+            kafka: self.kafka.clone(),
+            repeat: self.repeat,
+        }
     }
 
     /// Older tables have a high outage threshold as a reason to exclude the whole run.
     fn migrated(self) -> Self {
-        let ms = self.distrust.strip_prefix("stalls of up to ").and_then(|rest| rest.split_once(' ')?.0.parse().ok());
-        if ms.is_some() { Self { distrust: String::new(), outage_threshold_ms: ms, ..self } } else { self }
+        let ms = self
+            .distrust
+            .strip_prefix("stalls of up to ")
+            .and_then(|rest| rest.split_once(' ')?.0.parse().ok());
+        if ms.is_some() {
+            Self {
+                distrust: String::new(),
+                outage_threshold_ms: ms,
+                ..self
+            }
+        } else {
+            self
+        }
     }
 
     /// Whether its outage threshold was too high for this metric.
     pub(crate) fn hides(&self, metric: Metric) -> bool {
-        Metric::OF_OUTAGES.contains(&metric) && self.outage_threshold_ms > Some(OUTAGE_THRESHOLD_MAX_MS)
+        Metric::OF_OUTAGES.contains(&metric)
+            && self.outage_threshold_ms > Some(OUTAGE_THRESHOLD_MAX_MS)
     }
 
     /// Why the run is excluded; `None` if it is used.
@@ -76,7 +94,9 @@ impl RunRow {
             return Some(self.distrust.clone());
         }
         match self.late_ms {
-            Some(late_ms) if late_ms > late_ms_max => Some(format!("the load generator was late: p99 {late_ms} ms in the baseline")),
+            Some(late_ms) if late_ms > late_ms_max => Some(format!(
+                "the load generator was late: p99 {late_ms} ms in the baseline"
+            )),
             _ => None,
         }
     }
@@ -118,12 +138,17 @@ pub(crate) enum Metric {
     PartitionsStalled,
     /// From a topic's growth to the first record acknowledged on a new partition, in milliseconds.
     FirstUse,
-    /// The same, from the first Metadata response after the growth. This does not depend on the phase of the client's refresh period.
+    /// The same, from the first Metadata response after the growth. This does not depend on the
+    /// phase of the client's refresh period.
     FirstUseAfterRefresh,
 }
 
 impl Metric {
-    pub(crate) const OF_OUTAGES: [Self; 3] = [Self::OutageLongest, Self::OutageMean, Self::PartitionsStalled];
+    pub(crate) const OF_OUTAGES: [Self; 3] = [
+        Self::OutageLongest,
+        Self::OutageMean,
+        Self::PartitionsStalled,
+    ];
 
     pub(crate) fn label(self) -> &'static str {
         match self {
@@ -174,28 +199,47 @@ impl FromStr for MetricValue {
         match text {
             "never" => Ok(Self::Never),
             "unknown" => Ok(Self::Unknown),
-            number => Ok(Self::Number(number.parse().ok().filter(|number: &f64| number.is_finite()).ok_or(InvalidValue)?)),
+            number => Ok(Self::Number(
+                number
+                    .parse()
+                    .ok()
+                    .filter(|number: &f64| number.is_finite())
+                    .ok_or(InvalidValue)?,
+            )),
         }
     }
 }
 
 impl Serialize for Values {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&self.0.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+        serializer.collect_str(
+            &self
+                .0
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(" "),
+        )
     }
 }
 
 impl<'de> Deserialize<'de> for Values {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let values = text.split_whitespace().map(str::parse).collect::<Result<_, _>>();
-        values.map(Self).map_err(|_| D::Error::custom(format!("`{text}` is not a list of values")))
+        let values = text
+            .split_whitespace()
+            .map(str::parse)
+            .collect::<Result<_, _>>();
+        values
+            .map(Self)
+            .map_err(|_| D::Error::custom(format!("`{text}` is not a list of values")))
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Store {
-    /// Runs are repeated or excluded if the generator's baseline p99 lateness exceeds this many milliseconds.
+    /// Runs are repeated or excluded if the generator's baseline p99 lateness exceeds this many
+    /// milliseconds.
     pub(crate) late_ms_max: u64,
     pub(crate) runs: Vec<RunRow>,
     pub(crate) metrics: Vec<MetricRow>,
@@ -207,36 +251,60 @@ impl Store {
     /// # Errors
     /// A table cannot be read, or `figures.csv` refers to a run that `runs.csv` lacks.
     pub(crate) fn read(folder: &Path, late_ms_max: u64) -> anyhow::Result<Self> {
-        let runs = read_table(&runs_file(folder))?.into_iter().map(RunRow::migrated).collect();
-        let store = Self { late_ms_max, runs, metrics: read_table(&metrics_file(folder))? };
+        let runs = read_table(&runs_file(folder))?
+            .into_iter()
+            .map(RunRow::migrated)
+            .collect();
+        let store = Self {
+            late_ms_max,
+            runs,
+            metrics: read_table(&metrics_file(folder))?,
+        };
         let keys: BTreeSet<RunKey> = store.runs.iter().map(RunRow::run_key).collect();
-        let stray = store.metrics.iter().find(|row| !keys.contains(&run_key_of(row)));
-        anyhow::ensure!(stray.is_none(), "figures.csv refers to a run that is missing from runs.csv: {stray:?}");
+        let stray = store
+            .metrics
+            .iter()
+            .find(|row| !keys.contains(&run_key_of(row)));
+        anyhow::ensure!(
+            stray.is_none(),
+            "figures.csv refers to a run that is missing from runs.csv: {stray:?}"
+        );
         Ok(store)
     }
 
     /// The reliable runs of the newest build.
     pub(crate) fn used(&self) -> impl Iterator<Item = &RunRow> {
-        self.runs.iter().filter(|run| self.exclusion_reason(run).is_none())
+        self.runs
+            .iter()
+            .filter(|run| self.exclusion_reason(run).is_none())
     }
 
     /// Why a run is excluded; `None` if it is used.
     pub(crate) fn exclusion_reason(&self, run: &RunRow) -> Option<String> {
         if Some(run.build.as_str()) != self.newest_build() {
-            return Some(format!("it was measured with an older build, {}", run.build));
+            return Some(format!(
+                "it was measured with an older build, {}",
+                run.build
+            ));
         }
         run.exclusion_reason(self.late_ms_max)
     }
 
     /// The build of the latest run. All times have the same UTC format, so they sort as text.
     pub(crate) fn newest_build(&self) -> Option<&str> {
-        self.runs.iter().max_by(|one, other| one.started_at.cmp(&other.started_at)).map(|run| run.build.as_str())
+        self.runs
+            .iter()
+            .max_by(|one, other| one.started_at.cmp(&other.started_at))
+            .map(|run| run.build.as_str())
     }
 
     /// The requested runs that the tables lack.
     pub(crate) fn missing<'a>(&self, requested: &'a [RunKey]) -> Vec<&'a RunKey> {
         let measured: BTreeSet<RunKey> = self.runs.iter().map(RunRow::run_key).collect();
-        requested.iter().filter(|run_key| !measured.contains(*run_key)).collect()
+        requested
+            .iter()
+            .filter(|run_key| !measured.contains(*run_key))
+            .collect()
     }
 
     /// Adds a run, replacing any with the same key, and keeps the rows sorted.
@@ -261,7 +329,11 @@ impl Store {
 }
 
 pub(crate) fn run_key_of(row: &MetricRow) -> RunKey {
-    RunKey { plan: row.plan.clone(), kafka: row.kafka.clone(), repeat: row.repeat }
+    RunKey {
+        plan: row.plan.clone(),
+        kafka: row.kafka.clone(),
+        repeat: row.repeat,
+    }
 }
 
 fn runs_file(folder: &Path) -> PathBuf {
@@ -276,8 +348,12 @@ fn read_table<T: DeserializeOwned>(path: &Path) -> anyhow::Result<Vec<T>> {
     if !path.exists() {
         return Ok(Vec::new());
     }
-    let mut reader = csv::Reader::from_path(path).with_context(|| format!("cannot read {}", path.display()))?;
-    reader.deserialize().collect::<Result<_, _>>().with_context(|| format!("{} is damaged", path.display()))
+    let mut reader =
+        csv::Reader::from_path(path).with_context(|| format!("cannot read {}", path.display()))?;
+    reader
+        .deserialize()
+        .collect::<Result<_, _>>()
+        .with_context(|| format!("{} is damaged", path.display()))
 }
 
 fn write_table<T: Serialize>(path: &Path, rows: &[T]) -> anyhow::Result<()> {

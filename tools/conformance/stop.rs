@@ -1,4 +1,5 @@
-//! A stop flag that a background thread sets on SIGINT or SIGTERM. It is checked between polls of a child process.
+//! A stop flag that a background thread sets on SIGINT or SIGTERM. It is checked between polls of a
+//! child process.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,11 +18,16 @@ impl StopFlag {
     /// The signal handlers cannot be installed.
     pub(crate) fn on_signals() -> anyhow::Result<Self> {
         let stop = Self::default();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_io()
+            .build()?;
         let (mut interrupt, mut terminate) = {
             let _entered = runtime.enter();
             let listen = |kind| signal(kind).context("cannot listen to signals");
-            (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?)
+            (
+                listen(SignalKind::interrupt())?,
+                listen(SignalKind::terminate())?,
+            )
         };
         let flag = stop.clone();
         std::thread::spawn(move || {

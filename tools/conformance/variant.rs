@@ -1,6 +1,7 @@
 //! Derives a plan that runs every client at once from a plan with one client. Pure.
 //!
-//! Each producer group is cloned per client, on the same topics, so that all clients see the same fault at the same moment.
+//! Each producer group is cloned per client, on the same topics, so that all clients see the same
+//! fault at the same moment.
 
 use std::time::Duration;
 
@@ -29,17 +30,35 @@ pub(crate) const CONTROL: &str = "java-b";
 
 /// All clients, in the order of tables.
 pub(crate) const CLIENTS: [Client; 4] = [
-    Client { name: NATIVE, engine: "native" },
-    Client { name: "librdkafka", engine: "librdkafka" },
-    Client { name: REFERENCE, engine: "java" },
-    Client { name: CONTROL, engine: "java" },
+    Client {
+        name: NATIVE,
+        engine: "native",
+    },
+    Client {
+        name: "librdkafka",
+        engine: "librdkafka",
+    },
+    Client {
+        name: REFERENCE,
+        engine: "java",
+    },
+    Client {
+        name: CONTROL,
+        engine: "java",
+    },
 ];
 
-/// Records per second and producer. The brokers log every request, which overloads two cores at the rates of the shipped plans.
+/// Records per second and producer. The brokers log every request, which overloads two cores at the
+/// rates of the shipped plans.
 const RATE_MAX: f64 = 5.0;
 
-/// Metrics that only the native producer reports. Expecting them of other clients would make every verdict UNKNOWN.
-const NATIVE_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
+/// Metrics that only the native producer reports. Expecting them of other clients would make every
+/// verdict UNKNOWN.
+const NATIVE_ONLY: [&str; 3] = [
+    "metadata-requests.by-age.per-producer",
+    "partitions.cached.min",
+    "partitions.cached.max",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VariantGroup {
@@ -76,17 +95,32 @@ pub(crate) type RejectionCheck<'a> = &'a dyn Fn(&ProducerSpec) -> Option<String>
 ///
 /// # Errors
 /// The plan is invalid, or no client can run one of its groups.
-pub(crate) fn derive(text: &str, clients: &[Client], rejection: RejectionCheck<'_>) -> anyhow::Result<Variant> {
+pub(crate) fn derive(
+    text: &str,
+    clients: &[Client],
+    rejection: RejectionCheck<'_>,
+) -> anyhow::Result<Variant> {
     let mut plan: Table = text.parse().context("the plan is not valid TOML")?;
-    let name = plan.get("name").and_then(Value::as_str).context("the plan has no name")?.to_owned();
+    let name = plan
+        .get("name")
+        .and_then(Value::as_str)
+        .context("the plan has no name")?
+        .to_owned();
     let originals = tables(&plan, "producers");
     let mut groups = Vec::new();
     let mut clones = Vec::new();
     let mut left_out = Vec::new();
     for original in &originals {
-        let of = original.get("name").and_then(Value::as_str).context("a group has no name")?;
-        let count = original.get("count").and_then(Value::as_integer).map_or(Ok(1), usize::try_from)?;
-        // Rounds up so that every client has a producer. The total exceeds the plan's by less than one producer per client.
+        let of = original
+            .get("name")
+            .and_then(Value::as_str)
+            .context("a group has no name")?;
+        let count = original
+            .get("count")
+            .and_then(Value::as_integer)
+            .map_or(Ok(1), usize::try_from)?;
+        // Rounds up so that every client has a producer. The total exceeds the plan's by less than
+        // one producer per client.
         let each = count.div_ceil(clients.len());
         for client in clients {
             let clone = clone_of(original, *client, of, each)?;
@@ -94,11 +128,19 @@ pub(crate) fn derive(text: &str, clients: &[Client], rejection: RejectionCheck<'
                 left_out.push(format!("{} cannot run `{of}`: {why}", client.name));
                 continue;
             }
-            groups.push(VariantGroup { name: group_name(*client, of), client: client.name, of: of.to_owned(), count: each });
+            groups.push(VariantGroup {
+                name: group_name(*client, of),
+                client: client.name,
+                of: of.to_owned(),
+                count: each,
+            });
             clones.push(Value::Table(clone));
         }
         if !groups.iter().any(|group| group.of == of) {
-            bail!("no client can run the group `{of}`: {}", left_out.join("; "));
+            bail!(
+                "no client can run the group `{of}`: {}",
+                left_out.join("; ")
+            );
         }
     }
     plan.insert("producers".to_owned(), Value::Array(clones));
@@ -107,15 +149,33 @@ pub(crate) fn derive(text: &str, clients: &[Client], rejection: RejectionCheck<'
     let text = toml::to_string(&plan)?;
     let checked = plan::read("the derived plan", &text)?.plan;
     let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_down);
-    let has_due_times = checked.producers.iter().any(|group| matches!(group.load, Load::Open { .. }));
+    let has_due_times = checked
+        .producers
+        .iter()
+        .any(|group| matches!(group.load, Load::Open { .. }));
     let growth = growth(&checked);
     let load = checked.timeline().end_at.expected;
-    Ok(Variant { plan: name, text, groups, left_out, has_due_times, takes_nodes_down, growth, load })
+    Ok(Variant {
+        plan: name,
+        text,
+        groups,
+        left_out,
+        has_due_times,
+        takes_nodes_down,
+        growth,
+        load,
+    })
 }
 
 fn growth(plan: &Scenario) -> Option<(String, u32)> {
     plan.steps.iter().find_map(|step| {
-        let Subject::Topic { name: topic, change: TopicChange::Grow { .. } } = &step.operation.subject else { return None };
+        let Subject::Topic {
+            name: topic,
+            change: TopicChange::Grow { .. },
+        } = &step.operation.subject
+        else {
+            return None;
+        };
         let before = plan.topics.iter().find(|spec| spec.name == *topic)?;
         Some((topic.to_string(), before.partitions))
     })
@@ -124,13 +184,27 @@ fn growth(plan: &Scenario) -> Option<(String, u32)> {
 fn takes_a_node_down(step: &Table) -> bool {
     match step.get("repeat").and_then(Value::as_table) {
         Some(repeat) => tables(repeat, "steps").iter().any(takes_a_node_down),
-        None => !["add-partitions", "create-topic", "delete-topic", "delete-records", "wait"].iter().any(|key| step.contains_key(*key)),
+        None => ![
+            "add-partitions",
+            "create-topic",
+            "delete-topic",
+            "delete-records",
+            "wait",
+        ]
+        .iter()
+        .any(|key| step.contains_key(*key)),
     }
 }
 
 fn tables(plan: &Table, key: &str) -> Vec<Table> {
-    let entries = plan.get(key).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-    entries.iter().filter_map(|entry| entry.as_table().cloned()).collect()
+    let entries = plan
+        .get(key)
+        .and_then(Value::as_array)
+        .map_or(&[][..], Vec::as_slice);
+    entries
+        .iter()
+        .filter_map(|entry| entry.as_table().cloned())
+        .collect()
 }
 
 fn group_name(client: Client, of: &str) -> String {
@@ -142,7 +216,10 @@ fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow:
     clone.insert("name".to_owned(), group_name(client, of).into());
     clone.insert("engine".to_owned(), client.engine.into());
     clone.insert("count".to_owned(), i64::try_from(count)?.into());
-    let rate = original.get("rate").and_then(Value::as_str).map(units::rate);
+    let rate = original
+        .get("rate")
+        .and_then(Value::as_str)
+        .map(units::rate);
     if matches!(rate, Some(Ok(Rate::PerSecond(rate))) if rate > RATE_MAX) {
         clone.insert("rate".to_owned(), format!("{RATE_MAX}/s").into());
     }
@@ -150,9 +227,16 @@ fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow:
 }
 
 /// Why a client rejects a group. It is checked in a plan without other groups.
-fn rejection_reason(plan: &Table, clone: &Table, rejection: RejectionCheck<'_>) -> anyhow::Result<Option<String>> {
+fn rejection_reason(
+    plan: &Table,
+    clone: &Table,
+    rejection: RejectionCheck<'_>,
+) -> anyhow::Result<Option<String>> {
     let mut alone = plan.clone();
-    alone.insert("producers".to_owned(), Value::Array(vec![Value::Table(clone.clone())]));
+    alone.insert(
+        "producers".to_owned(),
+        Value::Array(vec![Value::Table(clone.clone())]),
+    );
     alone.remove("expect");
     match plan::read("the derived plan", &toml::to_string(&alone)?) {
         Ok(checked) => Ok(checked.plan.producers.first().and_then(rejection)),
@@ -160,16 +244,23 @@ fn rejection_reason(plan: &Table, clone: &Table, rejection: RejectionCheck<'_>) 
     }
 }
 
-/// Copies each group's expectations to those of its clones that report the metric. Expectations without a group are kept.
+/// Copies each group's expectations to those of its clones that report the metric. Expectations
+/// without a group are kept.
 fn expectations(plan: &Table, groups: &[VariantGroup]) -> Vec<Value> {
     let mut all = Vec::new();
     for expectation in tables(plan, "expect") {
-        let native_only = expectation.get("metric").and_then(Value::as_str).is_some_and(|metric| NATIVE_ONLY.contains(&metric));
+        let native_only = expectation
+            .get("metric")
+            .and_then(Value::as_str)
+            .is_some_and(|metric| NATIVE_ONLY.contains(&metric));
         let Some(of) = expectation.get("group").and_then(Value::as_str) else {
             all.push(Value::Table(expectation));
             continue;
         };
-        for group in groups.iter().filter(|group| group.of == of && (!native_only || group.client == NATIVE)) {
+        for group in groups
+            .iter()
+            .filter(|group| group.of == of && (!native_only || group.client == NATIVE))
+        {
             let mut clone = expectation.clone();
             clone.insert("group".to_owned(), group.name.clone().into());
             all.push(Value::Table(clone));
@@ -186,9 +277,16 @@ mod tests {
 
     fn shipped() -> Vec<String> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("plans");
-        let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-        let plans = files.filter(|file| file.extension().is_some_and(|extension| extension == "toml"));
-        plans.map(|file| std::fs::read_to_string(file).unwrap()).collect()
+        let files = std::fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        let plans = files.filter(|file| {
+            file.extension()
+                .is_some_and(|extension| extension == "toml")
+        });
+        plans
+            .map(|file| std::fs::read_to_string(file).unwrap())
+            .collect()
     }
 
     #[test]
@@ -204,24 +302,61 @@ mod tests {
                 "dns-move" => Some("librdkafka cannot run"),
                 _ => None,
             };
-            let (left_out, clients) = if reason.is_some() { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
-            assert_eq!(variant.left_out.len(), left_out, "{}: {:?}", variant.plan, variant.left_out);
-            assert!(variant.left_out.iter().all(|why| reason.is_some_and(|reason| why.contains(reason))), "{:?}", variant.left_out);
+            let (left_out, clients) = if reason.is_some() {
+                (original.producers.len(), CLIENTS.len() - 1)
+            } else {
+                (0, CLIENTS.len())
+            };
+            assert_eq!(
+                variant.left_out.len(),
+                left_out,
+                "{}: {:?}",
+                variant.plan,
+                variant.left_out
+            );
+            assert!(
+                variant
+                    .left_out
+                    .iter()
+                    .all(|why| reason.is_some_and(|reason| why.contains(reason))),
+                "{:?}",
+                variant.left_out
+            );
             assert_eq!(derived.producers.len(), original.producers.len() * clients);
-            assert_eq!((&derived.cluster, &derived.topics, derived.phases), (&original.cluster, &original.topics, original.phases));
-            assert_eq!(tables(&variant.text.parse().unwrap(), "step"), tables(&text.parse().unwrap(), "step"));
+            assert_eq!(
+                (&derived.cluster, &derived.topics, derived.phases),
+                (&original.cluster, &original.topics, original.phases)
+            );
+            assert_eq!(
+                tables(&variant.text.parse().unwrap(), "step"),
+                tables(&text.parse().unwrap(), "step")
+            );
             assert_eq!(derived.steps.len(), original.steps.len());
             for (clone, described) in derived.producers.iter().zip(&variant.groups) {
-                let source = original.producers.iter().find(|group| group.name == described.of).unwrap();
+                let source = original
+                    .producers
+                    .iter()
+                    .find(|group| group.name == described.of)
+                    .unwrap();
                 assert_eq!(clone.name, format!("{}-{}", described.client, described.of));
                 let load = match source.load {
-                    Load::Open { rate_per_second, arrivals } => Load::Open { rate_per_second: rate_per_second.min(5.0), arrivals },
+                    Load::Open {
+                        rate_per_second,
+                        arrivals,
+                    } => Load::Open {
+                        rate_per_second: rate_per_second.min(5.0),
+                        arrivals,
+                    },
                     other => other,
                 };
-                assert_eq!((clone.load, clone.record, clone.active, &clone.config), (load, source.record, source.active, &source.config));
+                assert_eq!(
+                    (clone.load, clone.record, clone.active, &clone.config),
+                    (load, source.record, source.active, &source.config)
+                );
                 assert_eq!(clone.count as usize, described.count);
             }
-            let producers = |plan: &Scenario| plan.producers.iter().map(|group| group.count).sum::<u32>();
+            let producers =
+                |plan: &Scenario| plan.producers.iter().map(|group| group.count).sum::<u32>();
             let before = producers(&original);
             let now = producers(&derived);
             let groups = original.producers.len() as u32;
@@ -259,19 +394,35 @@ is = "== 1"
         let variant = derive(PLAN, &CLIENTS, &|_| None).unwrap();
         let plan = plan::read("derived", &variant.text).unwrap().plan;
         let groups = |metric: &str| {
-            let matching = plan.expectations.iter().map(ToString::to_string).filter(|text| text.starts_with(metric));
+            let matching = plan
+                .expectations
+                .iter()
+                .map(ToString::to_string)
+                .filter(|text| text.starts_with(metric));
             matching.collect::<Vec<_>>()
         };
         assert_eq!(groups("records.failed").len(), CLIENTS.len());
         assert_eq!(groups("partitions.cached.min").len(), 1);
-        assert_eq!(variant.groups.iter().map(|group| group.count).collect::<Vec<_>>(), [3, 3, 3, 3]);
+        assert_eq!(
+            variant
+                .groups
+                .iter()
+                .map(|group| group.count)
+                .collect::<Vec<_>>(),
+            [3, 3, 3, 3]
+        );
     }
 
     #[test]
     fn a_client_that_rejects_a_group_is_left_out_with_its_reason() {
-        let rejection = |group: &ProducerSpec| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
+        let rejection = |group: &ProducerSpec| {
+            (group.engine.name() == "librdkafka").then(|| "no such key".to_owned())
+        };
         let variant = derive(PLAN, &CLIENTS, &rejection).unwrap();
-        assert_eq!(variant.left_out, ["librdkafka cannot run `steady`: no such key"]);
+        assert_eq!(
+            variant.left_out,
+            ["librdkafka cannot run `steady`: no such key"]
+        );
         assert_eq!(variant.groups.len(), 3);
         assert!(!variant.text.contains("librdkafka"));
         assert!(derive(PLAN, &CLIENTS, &|_| Some("no".to_owned())).is_err());
@@ -282,7 +433,9 @@ is = "== 1"
         let growth = |text: &str| derive(text, &CLIENTS, &|_| None).unwrap().growth;
         assert_eq!(growth(PLAN), None);
         assert_eq!(
-            growth(&format!("{PLAN}[[step]]\nat = '0s'\nadd-partitions = {{ topic = 'orders', to = 6 }}\n")),
+            growth(&format!(
+                "{PLAN}[[step]]\nat = '0s'\nadd-partitions = {{ topic = 'orders', to = 6 }}\n"
+            )),
             Some(("orders".to_owned(), 1))
         );
     }
@@ -297,6 +450,9 @@ is = "== 1"
         assert!(with("kill = { broker = 2 }"));
         assert!(with("rolling = { then = 'clients-recovered' }"));
         assert!(!with("wait = { for = 'clients-recovered' }"));
-        assert!(with("repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 1, down = '4s' } }] }"));
+        assert!(with(
+            "repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 1, down = '4s' } }] \
+             }"
+        ));
     }
 }

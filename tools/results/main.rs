@@ -1,9 +1,16 @@
-//! Generates the tables, charts and pages in `results/` from runs. `make results` calls it. A page is computed only from the
-//! files beside it.
+//! Generates the tables, charts and pages in `results/` from runs. `make results` calls it. A page
+//! is computed only from the files beside it.
 //!
-//! It checks the documentation's claims about `metadata.max.age.ms` against every run, not against medians.
+//! It checks the documentation's claims about `metadata.max.age.ms` against every run, not against
+//! medians.
 
-#[allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::print_stderr, reason = "it drives tests, which need more of it")]
+#[allow(
+    dead_code,
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::print_stderr,
+    reason = "it drives tests, which need more of it"
+)]
 #[path = "../../tests/it/page/browser.rs"]
 mod browser;
 mod curve;

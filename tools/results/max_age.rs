@@ -1,4 +1,5 @@
-//! `results/max-age/`: how long clients take to see a change under each `metadata.max.age.ms`, and the Metadata load that it causes.
+//! `results/max-age/`: how long clients take to see a change under each `metadata.max.age.ms`, and
+//! the Metadata load that it causes.
 
 use std::fs;
 use std::ops::Range;
@@ -15,7 +16,8 @@ pub(crate) const AGE_DEFAULT_MS: u64 = 300_000;
 const REQUEST_TIMEOUT_DEFAULT_MS: u64 = 30_000;
 const AGE: &str = "metadata.max.age.ms";
 
-/// Every producer of the growing topic has started, and no broker is paused. Its length is a multiple of each age.
+/// Every producer of the growing topic has started, and no broker is paused. Its length is a
+/// multiple of each age.
 const QUIET_SECONDS: Range<i64> = 0..300;
 
 /// When one group's producers saw the new partitions of their topic.
@@ -63,7 +65,12 @@ pub(crate) fn write(folders: &[PathBuf], out: &Path) -> anyhow::Result<()> {
     let mut growth = Vec::new();
     let mut pause = Vec::new();
     for folder in folders {
-        let context = || format!("cannot use the run {}; delete it, and run it again", folder.display());
+        let context = || {
+            format!(
+                "cannot use the run {}; delete it, and run it again",
+                folder.display()
+            )
+        };
         let run = gather::run(folder).with_context(context)?;
         growth.extend(growth_rows(&run).with_context(context)?);
         pause.extend(pause_rows(&run).with_context(context)?);
@@ -79,7 +86,9 @@ pub(crate) fn write(folders: &[PathBuf], out: &Path) -> anyhow::Result<()> {
 fn growth_rows(run: &Run) -> anyhow::Result<Vec<GrowthRow>> {
     let mut rows = Vec::new();
     for growth in &run.findings.growth {
-        let seen = growth.cached_ms.with_context(|| format!("`{}` never saw the new partitions", growth.group))?;
+        let seen = growth
+            .cached_ms
+            .with_context(|| format!("`{}` never saw the new partitions", growth.group))?;
         rows.push(GrowthRow {
             run: run.name.clone(),
             age_ms: run.property_ms(&growth.group, AGE, AGE_DEFAULT_MS)?,
@@ -95,21 +104,43 @@ fn growth_rows(run: &Run) -> anyhow::Result<Vec<GrowthRow>> {
 }
 
 fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
-    let step = |action: &str| run.findings.steps.iter().find(|step| step.action == action).with_context(|| format!("it has no `{action}`"));
+    let step = |action: &str| {
+        run.findings
+            .steps
+            .iter()
+            .find(|step| step.action == action)
+            .with_context(|| format!("it has no `{action}`"))
+    };
     let pause = step("pause")?;
     let unpause = step("unpause")?;
     let mut rows = Vec::new();
-    for outage in pause.outages.iter().filter(|outage| run.findings.growth.iter().all(|growth| growth.group != outage.group)) {
-        let spread = outage.outage_ms.with_context(|| format!("`{}` had no pairs in use", outage.group))?;
+    for outage in pause.outages.iter().filter(|outage| {
+        run.findings
+            .growth
+            .iter()
+            .all(|growth| growth.group != outage.group)
+    }) {
+        let spread = outage
+            .outage_ms
+            .with_context(|| format!("`{}` had no pairs in use", outage.group))?;
         rows.push(PauseRow {
             run: run.name.clone(),
             age_ms: run.property_ms(&outage.group, AGE, AGE_DEFAULT_MS)?,
-            group: outage.group.rsplit_once('-').context("a group's name has no age")?.0.to_owned(),
+            group: outage
+                .group
+                .rsplit_once('-')
+                .context("a group's name has no age")?
+                .0
+                .to_owned(),
             pairs: outage.pairs,
             never: outage.never_recovered,
             outage_median_ms: spread.median,
             outage_max_ms: spread.max,
-            request_timeout_ms: run.property_ms(&outage.group, "request.timeout.ms", REQUEST_TIMEOUT_DEFAULT_MS)?,
+            request_timeout_ms: run.property_ms(
+                &outage.group,
+                "request.timeout.ms",
+                REQUEST_TIMEOUT_DEFAULT_MS,
+            )?,
             frozen_ms: unpause.requested_ms - pause.requested_ms,
         });
     }

@@ -16,7 +16,8 @@ const EVENTS: &str = "facts.jsonl.gz";
 /// # Errors
 /// The run cannot be read, or the files cannot be written.
 pub(crate) fn write(run: &Path, out: &Path) -> anyhow::Result<()> {
-    let mut events = File::open(run.join("facts.jsonl")).with_context(|| format!("cannot read the events of {}", run.display()))?;
+    let mut events = File::open(run.join("facts.jsonl"))
+        .with_context(|| format!("cannot read the events of {}", run.display()))?;
     let mut packed = GzEncoder::new(Vec::new(), Compression::best());
     std::io::copy(&mut events, &mut packed)?;
     table::write_bytes(&out.join(EVENTS), &packed.finish()?)?;
@@ -26,7 +27,9 @@ pub(crate) fn write(run: &Path, out: &Path) -> anyhow::Result<()> {
 fn page(folder: &Path) -> anyhow::Result<String> {
     let copy = tempfile::tempdir()?;
     fs::copy(folder.join(EVENTS), copy.path().join(EVENTS))?;
-    Ok(fs::read_to_string(Replay::read(copy.path())?.write_page()?)?)
+    Ok(fs::read_to_string(
+        Replay::read(copy.path())?.write_page()?,
+    )?)
 }
 
 #[test]

@@ -33,7 +33,8 @@ pub(crate) struct RollRow {
     pub(crate) waited_ms: i64,
     /// The part of that sum that is attributed to the controller's failure detection.
     pub(crate) detected_ms: i64,
-    /// The largest part of one such wait that is attributed to the client's cache, the only layer that the age affects.
+    /// The largest part of one such wait that is attributed to the client's cache, the only layer
+    /// that the age affects.
     pub(crate) client_cache_max_ms: i64,
 }
 
@@ -56,7 +57,8 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     table::write(&out.join("runs.csv"), &rows)?;
     for name in COPIED {
-        fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
+        fs::copy(compared.join(name), out.join(name))
+            .with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
     table::write_text(&out.join(page::ABOUT), &about)?;
     page::roll::of(out)?.write(out)
@@ -69,8 +71,13 @@ fn row(run: &Run) -> anyhow::Result<RollRow> {
         .iter()
         .find(|step| step.action == "rolling")
         .with_context(|| format!("{}: the run has no `rolling` step", run.name))?;
-    let outage = roll.outages.first().with_context(|| format!("{}: no producer sent during the rolling restart", run.name))?;
-    let longest = outage.outage_ms.with_context(|| format!("{}: no pairs were in use", run.name))?;
+    let outage = roll
+        .outages
+        .first()
+        .with_context(|| format!("{}: no producer sent during the rolling restart", run.name))?;
+    let longest = outage
+        .outage_ms
+        .with_context(|| format!("{}: no pairs were in use", run.name))?;
     let waits = waits_after_kills(&run.findings);
     Ok(RollRow {
         run: run.name.clone(),
@@ -84,18 +91,33 @@ fn row(run: &Run) -> anyhow::Result<RollRow> {
         kills: waits.len(),
         waited_ms: waits.iter().map(|wait| wait.all_ms).sum(),
         detected_ms: waits.iter().map(|wait| wait.detected_ms).sum(),
-        client_cache_max_ms: waits.iter().map(|wait| wait.client_cache_ms).max().unwrap_or(0),
+        client_cache_max_ms: waits
+            .iter()
+            .map(|wait| wait.client_cache_ms)
+            .max()
+            .unwrap_or(0),
     })
 }
 
 /// The longest wait after each kill, divided by layer.
 fn waits_after_kills(findings: &Findings) -> Vec<Wait> {
-    let is_kill = |step: u32| findings.steps.iter().any(|found| found.step == step && found.action == "kill");
+    let is_kill = |step: u32| {
+        findings
+            .steps
+            .iter()
+            .any(|found| found.step == step && found.action == "kill")
+    };
     let of_kills = findings.layers.iter().filter(|layers| is_kill(layers.step));
-    let segments = of_kills.filter_map(|layers| Some(&layers.waterfall.as_ref()?.segments)).filter(|segments| !segments.is_empty());
+    let segments = of_kills
+        .filter_map(|layers| Some(&layers.waterfall.as_ref()?.segments))
+        .filter(|segments| !segments.is_empty());
     let wait = |segments: &Vec<SegmentFinding>| {
         let attributed_ms = |layer: Option<Layer>| {
-            segments.iter().filter(|segment| layer.is_none_or(|layer| layer == segment.layer)).map(|segment| segment.for_ms).sum()
+            segments
+                .iter()
+                .filter(|segment| layer.is_none_or(|layer| layer == segment.layer))
+                .map(|segment| segment.for_ms)
+                .sum()
         };
         Wait {
             all_ms: attributed_ms(None),

@@ -21,7 +21,9 @@ pub(crate) fn read<Row: DeserializeOwned>(path: &Path) -> anyhow::Result<Vec<Row
 pub(crate) fn write<Row: Serialize>(path: &Path, rows: &[Row]) -> anyhow::Result<()> {
     let context = || format!("cannot write {}", path.display());
     let mut table = csv::Writer::from_path(path).with_context(context)?;
-    rows.iter().try_for_each(|row| table.serialize(row)).with_context(context)?;
+    rows.iter()
+        .try_for_each(|row| table.serialize(row))
+        .with_context(context)?;
     table.flush().with_context(context)
 }
 

@@ -1,5 +1,5 @@
-//! Injects faults into `chaos` itself at random moments of a run on a real cluster, and checks its results and cleanup. The faults are
-//! signals, CPU starvation and closed output.
+//! Injects faults into `chaos` itself at random moments of a run on a real cluster, and checks its
+//! results and cleanup. The faults are signals, CPU starvation and closed output.
 //!
 //! `make torture` calls it, and `tests/live/full` runs a few rounds.
 
@@ -47,16 +47,46 @@ fn main() -> anyhow::Result<()> {
     let work = args.work.as_deref().unwrap_or(temporary.path());
     std::fs::create_dir_all(work).with_context(|| format!("cannot create {}", work.display()))?;
     let chaos = std::path::absolute(&args.chaos)?;
-    anyhow::ensure!(chaos.exists(), "{} does not exist: build it, or name it with --chaos", chaos.display());
-    let setting = Setting { chaos: &chaos, kafka: &args.kafka, rounds: args.rounds, seed: args.seed, work };
+    anyhow::ensure!(
+        chaos.exists(),
+        "{} does not exist: build it, or name it with --chaos",
+        chaos.display()
+    );
+    let setting = Setting {
+        chaos: &chaos,
+        kafka: &args.kafka,
+        rounds: args.rounds,
+        seed: args.seed,
+        work,
+    };
     let outcomes = rounds::carry_out(&setting, &mut |outcome| print_line(&outcome.line()))?;
-    let failed = outcomes.iter().filter(|outcome| !outcome.problems.is_empty()).count();
-    print_line(&format!("{} rounds with seed {}, {failed} with problems", outcomes.len(), args.seed));
+    let failed = outcomes
+        .iter()
+        .filter(|outcome| !outcome.problems.is_empty())
+        .count();
+    print_line(&format!(
+        "{} rounds with seed {}, {failed} with problems",
+        outcomes.len(),
+        args.seed
+    ));
     if let Some(out) = &args.out {
-        page::write(out, &page::About { chaos: env!("CARGO_PKG_VERSION"), seed: args.seed, kafka: &args.kafka }, &outcomes)?;
+        page::write(
+            out,
+            &page::About {
+                chaos: env!("CARGO_PKG_VERSION"),
+                seed: args.seed,
+                kafka: &args.kafka,
+            },
+            &outcomes,
+        )?;
         print_line(&format!("wrote {}", out.join("README.md").display()));
     }
-    anyhow::ensure!(failed == 0, "{failed} of {} rounds failed; reproduce with --seed {}", outcomes.len(), args.seed);
+    anyhow::ensure!(
+        failed == 0,
+        "{failed} of {} rounds failed; reproduce with --seed {}",
+        outcomes.len(),
+        args.seed
+    );
     Ok(())
 }
 

@@ -1,4 +1,5 @@
-//! Finds the loops, waits and repeated errors in an application's requests that explain why it made no progress.
+//! Finds the loops, waits and repeated errors in an application's requests that explain why it made
+//! no progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -61,7 +62,11 @@ pub(super) struct StallEvidence {
 
 impl StallEvidence {
     pub(super) fn record_state(&mut self, at_us: i64, instance: u32, is_running: bool) {
-        match self.down.iter_mut().rfind(|(of, during)| *of == instance && during.end == i64::MAX) {
+        match self
+            .down
+            .iter_mut()
+            .rfind(|(of, during)| *of == instance && during.end == i64::MAX)
+        {
             Some((_, during)) if is_running => during.end = at_us,
             None if !is_running => self.down.push((instance, at_us..i64::MAX)),
             _ => {}
@@ -69,27 +74,50 @@ impl StallEvidence {
     }
 }
 
-/// Periods with an error that identifies the cause. Sequence errors briefly follow any other error, so they count only if they persist.
+/// Periods with an error that identifies the cause. Sequence errors briefly follow any other error,
+/// so they count only if they persist.
 fn repeated_errors(app: &App, wanted: &[&str], cause: Cause) -> Periods {
     let mut periods = Vec::new();
     for key in app.counts.errors.keys() {
-        let Some((api, error)) = key.split_once(' ').filter(|(_, error)| wanted.contains(error)) else { continue };
-        let Some((api, code)) = api_key(api).zip(error_named(error)) else { continue };
-        let failing: Vec<&AppSecond> = app.seconds.iter().filter(|second| second.counts.errors.contains_key(key)).collect();
-        let runs = failing.chunk_by(|one, next| next.second <= one.second + 1).filter(|run| run.len() >= ERROR_SECONDS);
-        periods.extend(runs.map(|run| (during(run), reason(cause, Layer::Delivery, None, Why::Repeats(api, code.0)))));
+        let Some((api, error)) = key
+            .split_once(' ')
+            .filter(|(_, error)| wanted.contains(error))
+        else {
+            continue;
+        };
+        let Some((api, code)) = api_key(api).zip(error_named(error)) else {
+            continue;
+        };
+        let failing: Vec<&AppSecond> = app
+            .seconds
+            .iter()
+            .filter(|second| second.counts.errors.contains_key(key))
+            .collect();
+        let runs = failing
+            .chunk_by(|one, next| next.second <= one.second + 1)
+            .filter(|run| run.len() >= ERROR_SECONDS);
+        periods.extend(runs.map(|run| {
+            (
+                during(run),
+                reason(cause, Layer::Delivery, None, Why::Repeats(api, code.0)),
+            )
+        }));
     }
     periods
 }
 
-/// Having no connection counts as lost contact only if the last connections were lost and the application may be reconnecting.
+/// Having no connection counts as lost contact only if the last connections were lost and the
+/// application may be reconnecting.
 fn lost_contact(app: &App) -> Vec<Range<i64>> {
     let mut periods = Vec::new();
     for seconds in by_instance(&app.seconds).values() {
         let mut is_cut_off = false;
         for second in seconds {
-            is_cut_off = second.counts.lost_connections > 0 || (is_cut_off && second.established == 0);
-            let is_trying = is_cut_off && (second.is_refusing || second.counts.connections + second.counts.lost_connections > 0);
+            is_cut_off =
+                second.counts.lost_connections > 0 || (is_cut_off && second.established == 0);
+            let is_trying = is_cut_off
+                && (second.is_refusing
+                    || second.counts.connections + second.counts.lost_connections > 0);
             match periods.last_mut() {
                 _ if !is_trying => {}
                 Some(Range { end, .. }) if *end == second.second * SECOND_US => *end += SECOND_US,
@@ -101,91 +129,256 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
 }
 
 pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
-    const COORDINATOR_ERRORS: [&str; 3] = ["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS"];
-    let mut behaviour = AppBehaviour { topics: &app.topics | &app.inputs, lost_contact: lost_contact(app), ..AppBehaviour::default() };
+    const COORDINATOR_ERRORS: [&str; 3] = [
+        "COORDINATOR_NOT_AVAILABLE",
+        "NOT_COORDINATOR",
+        "COORDINATOR_LOAD_IN_PROGRESS",
+    ];
+    let mut behaviour = AppBehaviour {
+        topics: &app.topics | &app.inputs,
+        lost_contact: lost_contact(app),
+        ..AppBehaviour::default()
+    };
     for (during, node, problem) in &waits.problems {
         let (cause, why) = match *problem {
-            ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } => {
-                (Cause::UnsupportedVersion, Why::UnsupportedVersion { api, version, lowest, highest })
-            }
+            ConnectionProblem::UnsupportedVersion {
+                api,
+                version,
+                lowest,
+                highest,
+            } => (
+                Cause::UnsupportedVersion,
+                Why::UnsupportedVersion {
+                    api,
+                    version,
+                    lowest,
+                    highest,
+                },
+            ),
             // `analyze::evidence` has these for every kind of client.
             ConnectionProblem::Tls(_) | ConnectionProblem::Sasl(_) => continue,
             ConnectionProblem::Reauthentication => (Cause::SaslFailed, Why::Reauthenticating),
             ConnectionProblem::NewAddress => (Cause::StaleAddress, Why::OldAddress),
-            ConnectionProblem::NewCoordinatorAddress => (Cause::StaleAddress, Why::OldCoordinatorAddress),
+            ConnectionProblem::NewCoordinatorAddress => {
+                (Cause::StaleAddress, Why::OldCoordinatorAddress)
+            }
         };
         // A failure explains the backoff until the next attempt.
-        let backoff_us = if during.is_empty() { BACKOFF_AFTER_FAILURE.as_micros() as i64 } else { 0 };
+        let backoff_us = if during.is_empty() {
+            BACKOFF_AFTER_FAILURE.as_micros() as i64
+        } else {
+            0
+        };
         let during = during.start - PROBLEM_SEEN_AFTER.as_micros() as i64..during.end + backoff_us;
         let reason = reason(cause, Layer::Route, Some(*node), why);
-        match behaviour.common.last_mut().filter(|(last, known)| *known == reason && last.end >= during.start) {
+        match behaviour
+            .common
+            .last_mut()
+            .filter(|(last, known)| *known == reason && last.end >= during.start)
+        {
             Some((last, _)) => last.end = during.end,
             None => behaviour.common.push((during, reason)),
         }
     }
-    let looping = |one: RequestLoop| Some((one.during, reason(Cause::RequestLoop, Layer::Delivery, None, Why::Loop(api_key(&one.api)?))));
-    let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(&app.seconds).into_iter().partition(|one| one.has_backoff);
-    behaviour.common.extend(fast.into_iter().filter_map(looping));
+    let looping = |one: RequestLoop| {
+        Some((
+            one.during,
+            reason(
+                Cause::RequestLoop,
+                Layer::Delivery,
+                None,
+                Why::Loop(api_key(&one.api)?),
+            ),
+        ))
+    };
+    let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(&app.seconds)
+        .into_iter()
+        .partition(|one| one.has_backoff);
+    behaviour
+        .common
+        .extend(fast.into_iter().filter_map(looping));
     // A request that has been repeated since the warm-up is routine, such as a lag check.
-    let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect_tree();
-    behaviour.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
-    for Unanswered { during, api, node, is_late, .. } in &waits.unanswered {
+    let routine: BTreeSet<String> = slow
+        .iter()
+        .filter(|one| one.during.start < 0)
+        .map(|one| one.api.clone())
+        .collect_tree();
+    behaviour.while_idle.extend(
+        slow.into_iter()
+            .filter(|one| !routine.contains(&one.api))
+            .filter_map(looping),
+    );
+    for Unanswered {
+        during,
+        api,
+        node,
+        is_late,
+        ..
+    } in &waits.unanswered
+    {
         let Some(key) = api_key(api) else { continue };
-        let why = if *is_late { Why::LateResponse(key) } else { Why::NoResponse(key) };
+        let why = if *is_late {
+            Why::LateResponse(key)
+        } else {
+            Why::NoResponse(key)
+        };
         let waited = reason(Cause::UnansweredRequest, Layer::Route, Some(*node), why);
         if ["Produce", "Fetch", "ShareFetch", "Metadata", "ApiVersions"].contains(&api.as_str()) {
-            behaviour
-                .leader_waits
-                .push((during.clone(), if *is_late { waited } else { Reason { cause: Cause::UnreachableLeader, ..waited } }));
+            behaviour.leader_waits.push((
+                during.clone(),
+                if *is_late {
+                    waited
+                } else {
+                    Reason {
+                        cause: Cause::UnreachableLeader,
+                        ..waited
+                    }
+                },
+            ));
         } else {
             behaviour.common.push((during.clone(), waited));
         }
     }
-    behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable));
-    let silences = waits.stalls.iter().filter_map(|(at_us, stall)| Some(at_us - stall.last_failure.as_ref()?.silent_us?..i64::MAX));
-    behaviour.common.extend(silences.map(|during| (during, IDLE)));
-    behaviour.writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck));
+    behaviour.common.extend(repeated_errors(
+        app,
+        &COORDINATOR_ERRORS,
+        Cause::CoordinatorUnavailable,
+    ));
+    let silences = waits.stalls.iter().filter_map(|(at_us, stall)| {
+        Some(at_us - stall.last_failure.as_ref()?.silent_us?..i64::MAX)
+    });
+    behaviour
+        .common
+        .extend(silences.map(|during| (during, IDLE)));
+    behaviour.writes.extend(repeated_errors(
+        app,
+        &["OUT_OF_ORDER_SEQUENCE_NUMBER"],
+        Cause::SequenceStuck,
+    ));
     for (during, node) in &waits.lost_coordinators {
-        let moved_us = during.end.min(during.start + COORDINATOR_MOVED_AFTER.as_micros() as i64);
-        let lost = reason(Cause::CoordinatorUnavailable, Layer::Route, Some(*node), Why::NoCoordinator);
-        let stale = reason(Cause::ApplicationStalled, Layer::Route, Some(*node), Why::FormerCoordinator);
-        behaviour.writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
+        let moved_us = during
+            .end
+            .min(during.start + COORDINATOR_MOVED_AFTER.as_micros() as i64);
+        let lost = reason(
+            Cause::CoordinatorUnavailable,
+            Layer::Route,
+            Some(*node),
+            Why::NoCoordinator,
+        );
+        let stale = reason(
+            Cause::ApplicationStalled,
+            Layer::Route,
+            Some(*node),
+            Why::FormerCoordinator,
+        );
+        behaviour.writes.extend([
+            (during.start..moved_us, lost),
+            (moved_us..during.end, stale),
+        ]);
     }
     for (instance, during) in &waits.down {
-        let has_resumed =
-            |one: &&AppSecond| one.instance == *instance && one.counts.responses > 0 && (one.second + 1) * SECOND_US > during.end;
-        let resumed_us = app.seconds.iter().find(has_resumed).map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
+        let has_resumed = |one: &&AppSecond| {
+            one.instance == *instance
+                && one.counts.responses > 0
+                && (one.second + 1) * SECOND_US > during.end
+        };
+        let resumed_us = app
+            .seconds
+            .iter()
+            .find(has_resumed)
+            .map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
         let down = reason(Cause::MemberDown, Layer::Delivery, None, Why::WriterDown);
-        behaviour.writes_by_instance.entry(*instance).or_default().push((during.start..resumed_us, down));
+        behaviour
+            .writes_by_instance
+            .entry(*instance)
+            .or_default()
+            .push((during.start..resumed_us, down));
         // A framework connects long before it has started its tasks.
         let has_written = |one: &&AppSecond| has_resumed(one) && one.counts.acknowledged > 0;
-        let written_us = app.seconds.iter().find(has_written).map(|one| (one.second + 1) * SECOND_US);
-        let starting = written_us.map(|until_us| resumed_us..until_us.min(resumed_us.saturating_add(TASK_START_TIME.as_micros() as i64)));
-        behaviour.while_idle.extend(starting.map(|during| (during, down)));
+        let written_us = app
+            .seconds
+            .iter()
+            .find(has_written)
+            .map(|one| (one.second + 1) * SECOND_US);
+        let starting = written_us.map(|until_us| {
+            resumed_us..until_us.min(resumed_us.saturating_add(TASK_START_TIME.as_micros() as i64))
+        });
+        behaviour
+            .while_idle
+            .extend(starting.map(|during| (during, down)));
     }
-    let ended = waits.down.iter().filter(|(_, during)| during.end == i64::MAX);
-    behaviour.ended_us = ended.map(|(instance, during)| (*instance, during.start)).collect_tree();
-    let have_all_ended = app.seconds.iter().all(|second| behaviour.ended_us.contains_key(&second.instance));
-    behaviour.all_ended_us = behaviour.ended_us.values().copied().max().filter(|_| have_all_ended);
+    let ended = waits
+        .down
+        .iter()
+        .filter(|(_, during)| during.end == i64::MAX);
+    behaviour.ended_us = ended
+        .map(|(instance, during)| (*instance, during.start))
+        .collect_tree();
+    let have_all_ended = app
+        .seconds
+        .iter()
+        .all(|second| behaviour.ended_us.contains_key(&second.instance));
+    behaviour.all_ended_us = behaviour
+        .ended_us
+        .values()
+        .copied()
+        .max()
+        .filter(|_| have_all_ended);
     for one in waits.misrouted.iter().filter(|one| one.is_repeated()) {
-        let misrouted = reason(Cause::StaleClientMetadata, Layer::Route, Some(one.node), Why::Misrouted);
-        behaviour.writes_by_instance.entry(one.instance).or_default().push((one.known_since_us..one.during.end, misrouted));
+        let misrouted = reason(
+            Cause::StaleClientMetadata,
+            Layer::Route,
+            Some(one.node),
+            Why::Misrouted,
+        );
+        behaviour
+            .writes_by_instance
+            .entry(one.instance)
+            .or_default()
+            .push((one.known_since_us..one.during.end, misrouted));
     }
-    let in_transaction = reason(Cause::OpenTransaction, Layer::Delivery, None, Why::InTransaction);
-    behaviour.writes.extend(waits.transactions.iter().map(|during| (during.clone(), in_transaction)));
+    let in_transaction = reason(
+        Cause::OpenTransaction,
+        Layer::Delivery,
+        None,
+        Why::InTransaction,
+    );
+    behaviour.writes.extend(
+        waits
+            .transactions
+            .iter()
+            .map(|during| (during.clone(), in_transaction)),
+    );
     for (_, pause) in group.iter().flat_map(|group| &group.history.pauses) {
-        let periods = behaviour.reads.entry((pause.partition.topic.to_string(), pause.partition.partition.0)).or_default();
+        let periods = behaviour
+            .reads
+            .entry((
+                pause.partition.topic.to_string(),
+                pause.partition.partition.0,
+            ))
+            .or_default();
         for part in &pause.breakdown {
-            if !matches!(part.cause, Cause::NoReadableRecords | Cause::FetchStalled | Cause::ApplicationStalled | Cause::Unknown) {
-                let during = part.start_ms * 1_000 - 1_000..(part.start_ms + part.duration_ms + 1) * 1_000;
-                periods.push((during, reason(part.cause, Layer::Delivery, None, Why::OfGroup)));
+            if !matches!(
+                part.cause,
+                Cause::NoReadableRecords
+                    | Cause::FetchStalled
+                    | Cause::ApplicationStalled
+                    | Cause::Unknown
+            ) {
+                let during =
+                    part.start_ms * 1_000 - 1_000..(part.start_ms + part.duration_ms + 1) * 1_000;
+                periods.push((
+                    during,
+                    reason(part.cause, Layer::Delivery, None, Why::OfGroup),
+                ));
             }
         }
     }
     behaviour
 }
 
-/// `outage_of` gives the times of the outage that a stall is, so that it has one length in every report.
+/// `outage_of` gives the times of the outage that a stall is, so that it has one length in every
+/// report.
 pub(super) fn hangs(
     app: &App,
     waits: &StallEvidence,
@@ -194,19 +387,54 @@ pub(super) fn hangs(
 ) -> Vec<AppHang> {
     let hang = |(at_us, stall): &(i64, Stall)| {
         let during = at_us - stall.for_us..*at_us;
-        let duration = |other: &Range<i64>| other.end >= during.end && other.end - other.start > stall.for_us / 2;
-        let waiting =
-            waits.unanswered.iter().filter(|one| duration(&one.during)).take(2).map(|Unanswered { during: other, api, node, .. }| {
-                format!("its {api} request to broker {node} has had no response since {} s", seconds(other.start))
+        let duration = |other: &Range<i64>| {
+            other.end >= during.end && other.end - other.start > stall.for_us / 2
+        };
+        let waiting = waits
+            .unanswered
+            .iter()
+            .filter(|one| duration(&one.during))
+            .take(2)
+            .map(
+                |Unanswered {
+                     during: other,
+                     api,
+                     node,
+                     ..
+                 }| {
+                    format!(
+                        "its {api} request to broker {node} has had no response since {} s",
+                        seconds(other.start)
+                    )
+                },
+            );
+        let lost = waits
+            .lost_coordinators
+            .iter()
+            .filter(|(other, _)| duration(other))
+            .take(1)
+            .map(|(other, node)| {
+                format!(
+                    "it lost its transaction coordinator, broker {node}, at {} s and has reached \
+                     none since",
+                    seconds(other.start)
+                )
             });
-        let lost = waits.lost_coordinators.iter().filter(|(other, _)| duration(other)).take(1).map(|(other, node)| {
-            format!("it lost its transaction coordinator, broker {node}, at {} s and has reached none since", seconds(other.start))
-        });
-        let output = stall.instance.map_or(waits.last_output.values().next(), |instance| waits.last_output.get(&instance));
+        let output = stall
+            .instance
+            .map_or(waits.last_output.values().next(), |instance| {
+                waits.last_output.get(&instance)
+            });
         let (last_output, logged_error) = output.cloned().unwrap_or_default();
         let outage = outage_of(stall, during.start);
-        let gave_up = stall.last_failure.as_ref().and_then(|last| failure::gave_up(last, *at_us));
-        let requests = waiting.chain(lost).chain(repeats(app, loops, stall, &during)).chain(responses(*at_us, &stall.responses));
+        let gave_up = stall
+            .last_failure
+            .as_ref()
+            .and_then(|last| failure::gave_up(last, *at_us));
+        let requests = waiting
+            .chain(lost)
+            .chain(repeats(app, loops, stall, &during))
+            .chain(responses(*at_us, &stall.responses));
         AppHang {
             symptom: stall.symptom,
             instance: stall.instance,
@@ -225,22 +453,48 @@ pub(super) fn hangs(
 
 /// How often it sent the request of its largest loop during a stall.
 fn repeats(app: &App, loops: &[RequestLoop], stall: &Stall, during: &Range<i64>) -> Option<String> {
-    let own = loops.iter().filter(|one| one.lasts_within(during) && stall.instance.is_none_or(|only| only == one.instance));
+    let own = loops.iter().filter(|one| {
+        one.lasts_within(during) && stall.instance.is_none_or(|only| only == one.instance)
+    });
     let RequestLoop { api, instance, .. } = own.max_by_key(|one| one.requests)?;
-    let seconds = app.seconds.iter().filter(|second| second.instance == *instance && during.contains(&(second.second * SECOND_US)));
-    let requests: u64 = seconds.filter_map(|second| second.counts.requests.get(api)).sum();
-    Some(format!("it sent {} {api} requests in that time", grouped(requests)))
+    let seconds = app.seconds.iter().filter(|second| {
+        second.instance == *instance && during.contains(&(second.second * SECOND_US))
+    });
+    let requests: u64 = seconds
+        .filter_map(|second| second.counts.requests.get(api))
+        .sum();
+    Some(format!(
+        "it sent {} {api} requests in that time",
+        grouped(requests)
+    ))
 }
 
 fn responses(at_us: i64, all: &[Response]) -> Vec<String> {
     let list = |are_errors: bool| {
         let kind = all.iter().filter(|one| one.error.is_some() == are_errors);
         let mut seen = BTreeSet::new();
-        let texts = kind.rev().filter(|one| seen.insert((&one.api, &one.error))).take(3).map(|Response { api, error, ago_us, .. }| {
-            format!("{api}{} at {} s", error.as_ref().map_or_else(String::new, |error| format!(" {error}")), seconds(at_us - ago_us))
-        });
+        let texts = kind
+            .rev()
+            .filter(|one| seen.insert((&one.api, &one.error)))
+            .take(3)
+            .map(
+                |Response {
+                     api, error, ago_us, ..
+                 }| {
+                    format!(
+                        "{api}{} at {} s",
+                        error
+                            .as_ref()
+                            .map_or_else(String::new, |error| format!(" {error}")),
+                        seconds(at_us - ago_us)
+                    )
+                },
+            );
         Some(texts.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
     };
     let errors = list(true).map(|text| format!("last errors: {text}"));
-    errors.into_iter().chain(list(false).map(|text| format!("last successful responses: {text}"))).collect()
+    errors
+        .into_iter()
+        .chain(list(false).map(|text| format!("last successful responses: {text}")))
+        .collect()
 }

@@ -1,6 +1,7 @@
 //! Applications, and groups behind the proxy: their totals, exits, bugs and share in each incident.
 //!
-//! Their outages are analysed with all others, because they emit the same events as producer groups.
+//! Their outages are analysed with all others, because they emit the same events as producer
+//! groups.
 
 mod behaviour;
 mod commits;
@@ -19,7 +20,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use self::behaviour::{StallEvidence, Unanswered};
-use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult, Skip, Timed};
+use self::model::{
+    App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult,
+    Skip, Timed,
+};
 use self::unsupported::UnsupportedRequest;
 use super::Analysis;
 use super::evidence::proof::Proof;
@@ -36,7 +40,9 @@ use crate::judge::loops::loops;
 use crate::judge::overload::is_overloaded;
 use crate::kafka::wire::error::ErrorCode;
 use crate::ordering::CollectTree;
-use crate::record::apps::{AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, Stall, app_of_reader, owner_of};
+use crate::record::apps::{
+    AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, Stall, app_of_reader, owner_of,
+};
 use crate::record::course::{InternalTopic, RunEvent};
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
@@ -63,7 +69,12 @@ pub(crate) struct Apps {
 
 impl Apps {
     pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) {
-        if matches!(event, Event::PhaseStarted { phase: Phase::Drain | Phase::End }) {
+        if matches!(
+            event,
+            Event::PhaseStarted {
+                phase: Phase::Drain | Phase::End
+            }
+        ) {
             self.drain_us.get_or_insert(*time_us);
         }
         if let Some(RunEvent::Flow(flow)) = RunEvent::of(event)
@@ -71,12 +82,23 @@ impl Apps {
             && flow.to.is_some()
         {
             let names = model::apps_of_flow(flow, self.all.values());
-            for item in self.all.values_mut().filter(|app| names.contains(&app.name)) {
+            for item in self
+                .all
+                .values_mut()
+                .filter(|app| names.contains(&app.name))
+            {
                 item.leave_duplicates_to_flow();
             }
             self.repeating.extend(names);
         }
-        if let Event::RecordErrors { group, code: Some(code), text, count, first_us, .. } = event
+        if let Event::RecordErrors {
+            group,
+            code: Some(code),
+            text,
+            count,
+            first_us,
+            ..
+        } = event
             && let Some(app) = self.all.get_mut(group).filter(|app| app.is_process())
         {
             app.rejected_records.push(RejectedRecords {
@@ -87,18 +109,37 @@ impl Apps {
             });
         }
         let Event::App(event) = event else { return };
-        let app = self.all.entry(event.app.clone()).or_insert_with(|| App { name: event.app.clone(), ..App::default() });
+        let app = self.all.entry(event.app.clone()).or_insert_with(|| App {
+            name: event.app.clone(),
+            ..App::default()
+        });
         let at_ms = millis(*time_us);
-        self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. } | AppEvent::History { .. }));
+        self.entries += u64::from(!matches!(
+            event.event,
+            AppEvent::Observed { .. } | AppEvent::History { .. }
+        ));
         let waits = self.waits.entry(event.app.clone()).or_default();
-        self.event_bugs.entry(event.app.clone()).or_default().extend(checkers::of_event(&event.app, *time_us, &event.event));
+        self.event_bugs
+            .entry(event.app.clone())
+            .or_default()
+            .extend(checkers::of_event(&event.app, *time_us, &event.event));
         match (&event.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
-                _ = if *state == ProcessState::Running { app.active.insert(*instance) } else { app.active.remove(instance) };
+                _ = if *state == ProcessState::Running {
+                    app.active.insert(*instance)
+                } else {
+                    app.active.remove(instance)
+                };
                 waits.record_state(*time_us, *instance, *state == ProcessState::Running);
             }
-            (AppEvent::Process { state: ProcessState::Stopping, .. }, Some(_)) => {
+            (
+                AppEvent::Process {
+                    state: ProcessState::Stopping,
+                    ..
+                },
+                Some(_),
+            ) => {
                 app.final_stop_ms.get_or_insert(at_ms);
             }
             (AppEvent::Exit(exit), None) => {
@@ -129,18 +170,32 @@ impl Apps {
             }
         }
         match event.event.clone() {
-            AppEvent::Started { kind, tracks_progress, .. } => {
+            AppEvent::Started {
+                kind,
+                tracks_progress,
+                ..
+            } => {
                 let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App { kind, work, tracks_progress, ..std::mem::take(app) };
+                *app = App {
+                    kind,
+                    work,
+                    tracks_progress,
+                    ..std::mem::take(app)
+                };
             }
-            AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
-            // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.
+            AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => {
+                app.audit = audit
+            }
+            // The log cannot show the loss of unacknowledged batches, so it cannot prove that
+            // nothing was lost.
             AppEvent::Audit(audit) if app.writes_without_acks() => {
                 app.audit = AppAudit {
                     lost: audit.lost.filter(|lost| *lost > 0),
                     skipped: audit.skipped,
                     reprocessed: audit.reprocessed,
-                    not_audited: Some("it writes with acks=0, and prints no verifiable-client lines".to_owned()),
+                    not_audited: Some(
+                        "it writes with acks=0, and prints no verifiable-client lines".to_owned(),
+                    ),
                     ..AppAudit::default()
                 };
             }
@@ -151,8 +206,18 @@ impl Apps {
                 }
             }
             // An application that writes nothing has no records to lose.
-            AppEvent::Audit(AppAudit { skipped, reprocessed, not_audited, .. }) => {
-                app.audit = AppAudit { skipped, reprocessed, not_audited, ..AppAudit::default() };
+            AppEvent::Audit(AppAudit {
+                skipped,
+                reprocessed,
+                not_audited,
+                ..
+            }) => {
+                app.audit = AppAudit {
+                    skipped,
+                    reprocessed,
+                    not_audited,
+                    ..AppAudit::default()
+                };
                 app.is_audited = true;
             }
             AppEvent::Acks { acks } => {
@@ -162,24 +227,45 @@ impl Apps {
                 app.given_up.insert(instance);
             }
             AppEvent::ExitedAfter { instance, last } => {
-                app.exit_failures.push(Timed { at_ms, what: (instance, failure::describe(&last, *time_us)) });
+                app.exit_failures.push(Timed {
+                    at_ms,
+                    what: (instance, failure::describe(&last, *time_us)),
+                });
             }
             AppEvent::Stall(stall) => {
                 app.hangs_after_failure |= stall.last_failure.is_some();
                 waits.stalls.push((*time_us, *stall));
             }
-            AppEvent::LastOutput { instance, lines, error } => {
+            AppEvent::LastOutput {
+                instance,
+                lines,
+                error,
+            } => {
                 waits.last_output.insert(instance, (lines, error));
             }
             AppEvent::Observed { observed } => {
-                if let Event::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
+                if let Event::Gap {
+                    first_due_us: from_us @ 0..,
+                    first_ok_us,
+                    ..
+                } = *observed
+                {
                     let longest_us = self.observed_us.entry(event.app.clone()).or_default();
                     *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
                 }
             }
-            AppEvent::Rule { name, description, fired } => match app.rules.iter_mut().find(|rule| rule.name == name) {
+            AppEvent::Rule {
+                name,
+                description,
+                fired,
+            } => match app.rules.iter_mut().find(|rule| rule.name == name) {
                 Some(rule) => rule.fired = fired,
-                None => app.rules.push(RuleResult { name, description, fired, failure: None }),
+                None => app.rules.push(RuleResult {
+                    name,
+                    description,
+                    fired,
+                    failure: None,
+                }),
             },
             AppEvent::RuleFailed { rule, why } => {
                 for one in app.rules.iter_mut().filter(|one| one.name == rule) {
@@ -192,7 +278,9 @@ impl Apps {
             AppEvent::GroupReplaced { from, to } => {
                 app.replaced_group.get_or_insert((from, to));
             }
-            AppEvent::GroupResumed { group } => _ = app.replaced_group.take_if(|(former, _)| *former == group),
+            AppEvent::GroupResumed { group } => {
+                _ = app.replaced_group.take_if(|(former, _)| *former == group)
+            }
             AppEvent::SecondGroup => app.has_joined_several_groups = true,
             AppEvent::Undecided => app.is_undecided = true,
             AppEvent::OffsetHeld { partition, offset } => {
@@ -201,56 +289,149 @@ impl Apps {
             AppEvent::TransactionalId { id } => {
                 app.transactional_ids.insert(id);
             }
-            AppEvent::TransactionLeftOpen { instance, id, partitions, for_us } => {
-                app.open_transactions.push(Timed { at_ms: millis(time_us - for_us), what: OpenTransaction { instance, id, partitions } });
+            AppEvent::TransactionLeftOpen {
+                instance,
+                id,
+                partitions,
+                for_us,
+            } => {
+                app.open_transactions.push(Timed {
+                    at_ms: millis(time_us - for_us),
+                    what: OpenTransaction {
+                        instance,
+                        id,
+                        partitions,
+                    },
+                });
             }
-            AppEvent::BehindTransaction { partition, offsets, for_us } => {
-                app.hidden.insert(partition, Timed { at_ms: millis(time_us - for_us), what: offsets });
+            AppEvent::BehindTransaction {
+                partition,
+                offsets,
+                for_us,
+            } => {
+                app.hidden.insert(
+                    partition,
+                    Timed {
+                        at_ms: millis(time_us - for_us),
+                        what: offsets,
+                    },
+                );
             }
             AppEvent::CrashLoop => {
-                if let Some(last) = app.exits.iter_mut().rfind(|exit| exit.what.exit.is_restarted) {
+                if let Some(last) = app
+                    .exits
+                    .iter_mut()
+                    .rfind(|exit| exit.what.exit.is_restarted)
+                {
                     last.what.is_crash = true;
                 }
             }
             _ if self.entries > KEPT_MAX => {}
-            AppEvent::Skipped { partition, from, to, reason, is_to_end } => {
-                app.skips.push(Timed { at_ms, what: Skip { partition, offsets: to.abs_diff(from), to, is_to_end, reason } });
+            AppEvent::Skipped {
+                partition,
+                from,
+                to,
+                reason,
+                is_to_end,
+            } => {
+                app.skips.push(Timed {
+                    at_ms,
+                    what: Skip {
+                        partition,
+                        offsets: to.abs_diff(from),
+                        to,
+                        is_to_end,
+                        reason,
+                    },
+                });
             }
-            AppEvent::CommittedUnacknowledged { for_us, .. } => app.early_commits.push(millis(time_us - for_us)..at_ms),
-            AppEvent::Problem { node, problem, for_us, .. } => {
+            AppEvent::CommittedUnacknowledged { for_us, .. } => {
+                app.early_commits.push(millis(time_us - for_us)..at_ms)
+            }
+            AppEvent::Problem {
+                node,
+                problem,
+                for_us,
+                ..
+            } => {
                 if let ConnectionProblem::Tls(why) = &problem {
-                    app.tls_failure = Some(Timed { at_ms, what: (node, why.clone()) });
+                    app.tls_failure = Some(Timed {
+                        at_ms,
+                        what: (node, why.clone()),
+                    });
                 }
-                if let ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } = problem
+                if let ConnectionProblem::UnsupportedVersion {
+                    api,
+                    version,
+                    lowest,
+                    highest,
+                } = problem
                     && app.unsupported.iter().all(|known| known.api != api)
                 {
-                    app.unsupported.push(UnsupportedRequest { at_ms, node, api, version, lowest, highest });
+                    app.unsupported.push(UnsupportedRequest {
+                        at_ms,
+                        node,
+                        api,
+                        version,
+                        lowest,
+                        highest,
+                    });
                 }
-                waits.problems.push((time_us - for_us..*time_us, node, problem));
+                waits
+                    .problems
+                    .push((time_us - for_us..*time_us, node, problem));
             }
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
                 for one in app.rules.iter_mut().filter(|rule| rule.name == what.rule) {
                     one.fired += 1;
                 }
-                app.trace.firings.push(Timed { at_ms: millis(time_us - what.earlier_us), what });
+                app.trace.firings.push(Timed {
+                    at_ms: millis(time_us - what.earlier_us),
+                    what,
+                });
             }
             AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
             AppEvent::Point(point) => app.trace.points.push(point),
-            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed { at_ms: millis(time_us - what.earlier_us), what }),
+            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed {
+                at_ms: millis(time_us - what.earlier_us),
+                what,
+            }),
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
-                app.exits.push(Timed { at_ms, what: AppExit { is_crash: exit.is_crash(), exit } });
+                app.exits.push(Timed {
+                    at_ms,
+                    what: AppExit {
+                        is_crash: exit.is_crash(),
+                        exit,
+                    },
+                });
             }
             AppEvent::ResolverLost => app.has_lost_resolver = true,
             AppEvent::Input { topic } => {
                 app.inputs.insert(topic);
             }
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
-            AppEvent::Unanswered { instance, api, node, for_us, is_late } => {
-                waits.unanswered.push(Unanswered { instance, during: time_us - for_us..*time_us, api, node, is_late });
+            AppEvent::Unanswered {
+                instance,
+                api,
+                node,
+                for_us,
+                is_late,
+            } => {
+                waits.unanswered.push(Unanswered {
+                    instance,
+                    during: time_us - for_us..*time_us,
+                    api,
+                    node,
+                    is_late,
+                });
             }
-            AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
-            AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
+            AppEvent::CoordinatorLost { node, for_us } => waits
+                .lost_coordinators
+                .push((time_us - for_us..*time_us, node)),
+            AppEvent::LongTransaction { for_us } => {
+                waits.transactions.push(time_us - for_us..*time_us)
+            }
             AppEvent::Client(client) => {
                 app.clients.insert(client);
             }
@@ -276,27 +457,61 @@ impl Apps {
                 app.longest_rebalance_ms = app.longest_rebalance_ms.max(millis(took_us));
             }
             AppEvent::Rejoined if *time_us >= 0 && self.drain_us.is_none() => app.assignments += 1,
-            AppEvent::Offsets { partition, position, committed } => {
-                app.offsets.entry(partition).or_default().push(OffsetSample { at_ms, position, committed });
+            AppEvent::Offsets {
+                partition,
+                position,
+                committed,
+            } => {
+                app.offsets
+                    .entry(partition)
+                    .or_default()
+                    .push(OffsetSample {
+                        at_ms,
+                        position,
+                        committed,
+                    });
             }
             AppEvent::Resumed(what) => {
                 // The reader can catch up before the next sample.
-                let offsets = OffsetSample { at_ms, position: Some(what.offset), committed: what.committed };
-                app.offsets.entry(what.partition.clone()).or_default().push(offsets);
+                let offsets = OffsetSample {
+                    at_ms,
+                    position: Some(what.offset),
+                    committed: what.committed,
+                };
+                app.offsets
+                    .entry(what.partition.clone())
+                    .or_default()
+                    .push(offsets);
                 app.resumed.push(Timed { at_ms, what });
             }
-            AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
+            AppEvent::Misrouted {
+                instance,
+                partition,
+                node,
+                leader,
+                known_for_us,
+            } => {
                 let all = &mut waits.misrouted;
                 let known_since_us = time_us - known_for_us;
-                let is_same =
-                    |one: &&mut Misrouted| (one.instance, &one.partition, one.known_since_us) == (instance, &partition, known_since_us);
+                let is_same = |one: &&mut Misrouted| {
+                    (one.instance, &one.partition, one.known_since_us)
+                        == (instance, &partition, known_since_us)
+                };
                 match all.iter_mut().rev().take(1_000).find(is_same) {
                     Some(one) => {
                         one.during.end = *time_us;
                         one.requests += 1;
                     }
                     None => {
-                        all.push(Misrouted { instance, partition, node, leader, known_since_us, during: *time_us..*time_us, requests: 1 });
+                        all.push(Misrouted {
+                            instance,
+                            partition,
+                            node,
+                            leader,
+                            known_since_us,
+                            during: *time_us..*time_us,
+                            requests: 1,
+                        });
                     }
                 }
             }
@@ -306,7 +521,10 @@ impl Apps {
 
     /// The records that would have ended such a gap were not seen.
     pub(super) fn is_unmeasured_gap(&self, event: &Event) -> bool {
-        matches!(event, Event::Gap { group, .. } if self.process(owner_of(group)).is_some_and(App::is_unmeasured))
+        matches!(
+            event,
+            Event::Gap { group, .. } if self.process(owner_of(group)).is_some_and(App::is_unmeasured)
+        )
     }
 
     pub(super) fn dropped(&self) -> u64 {
@@ -325,37 +543,78 @@ impl Apps {
 }
 
 impl Analysis {
-    pub(super) fn apps(&self, explainer: &OutageExplainer<'_>, findings: &Findings, incidents: &[Incident]) -> Vec<App> {
+    pub(super) fn apps(
+        &self,
+        explainer: &OutageExplainer<'_>,
+        findings: &Findings,
+        incidents: &[Incident],
+    ) -> Vec<App> {
         let complete = |known: &App| {
             let mut app = known.clone();
             let (stalls, longest_us) = self.stalls_of(&app.name, explainer, incidents);
             let group = findings.groups.iter().find(|group| group.name == app.name);
             if app.is_process() {
-                (app.longest_outage_ms, app.failed) = (millis(longest_us), app.is_verifiable().then_some(app.counts.reported_failed));
+                (app.longest_outage_ms, app.failed) = (
+                    millis(longest_us),
+                    app.is_verifiable().then_some(app.counts.reported_failed),
+                );
                 app.logged = self.signals.new_log_lines(&app.name);
                 app.waited_per_second = self.signals.waited_per_second(&app.name);
                 if app.audit == AppAudit::default() && !app.is_audited {
-                    app.audit.not_audited = Some(self.audit.skipped().unwrap_or("the run ended first").to_owned());
+                    app.audit.not_audited = Some(
+                        self.audit
+                            .skipped()
+                            .unwrap_or("the run ended first")
+                            .to_owned(),
+                    );
                 }
             } else {
-                let wire_us = self.apps.observed_us.get(&app.name).filter(|us| **us > self.basis(&app.name).threshold_us);
+                let wire_us = self
+                    .apps
+                    .observed_us
+                    .get(&app.name)
+                    .filter(|us| **us > self.basis(&app.name).threshold_us);
                 app.longest_outage_ms = wire_us.copied().map_or(0, millis);
                 app.failed = group.map(|group| group.totals.failed);
-                let audit = findings.audit.as_ref().filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
+                let audit = findings
+                    .audit
+                    .as_ref()
+                    .filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
                 if let Some(counts) = audit.map(|audit| audit.counts(Some(&app.name))) {
-                    let [found, lost, duplicated, out_of_order] =
-                        [counts.found, counts.lost, counts.duplicated, counts.out_of_order].map(Some);
-                    app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
+                    let [found, lost, duplicated, out_of_order] = [
+                        counts.found,
+                        counts.lost,
+                        counts.duplicated,
+                        counts.out_of_order,
+                    ]
+                    .map(Some);
+                    app.audit = AppAudit {
+                        found,
+                        lost,
+                        duplicated,
+                        out_of_order,
+                        ..AppAudit::default()
+                    };
                 }
             }
             if !app.has_joined_several_groups {
-                app.rebalances = self.consumer_groups().iter().find(|group| group.name == app.name).map(|group| group.totals.rebalances);
+                app.rebalances = self
+                    .consumer_groups()
+                    .iter()
+                    .find(|group| group.name == app.name)
+                    .map(|group| group.totals.rebalances);
             }
             let faults = self.faults_of(known);
             let waits = &self.apps.waits[&app.name];
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
             let loops = loops(&app.seconds);
-            let clients = app.clients.iter().map(|client| &client.client_id).collect_tree::<BTreeSet<_>>().len().max(1) as u64;
+            let clients = app
+                .clients
+                .iter()
+                .map(|client| &client.client_id)
+                .collect_tree::<BTreeSet<_>>()
+                .len()
+                .max(1) as u64;
             let evidence = BugEvidence {
                 app: &app.name,
                 clients,
@@ -375,15 +634,26 @@ impl Analysis {
                 }
             }
             if let Some(work) = &mut app.work {
-                work.stalls = behaviour::hangs(known, waits, &loops, |stall, from_us| self.outage_of(&known.name, stall, from_us));
+                work.stalls = behaviour::hangs(known, waits, &loops, |stall, from_us| {
+                    self.outage_of(&known.name, stall, from_us)
+                });
                 // A hang before its first write, or after a rule, has no partition.
-                app.longest_outage_ms = work.stalls.iter().map(|hang| hang.duration_ms).fold(app.longest_outage_ms, i64::max);
+                app.longest_outage_ms = work
+                    .stalls
+                    .iter()
+                    .map(|hang| hang.duration_ms)
+                    .fold(app.longest_outage_ms, i64::max);
                 work.commit_failures = commits::failures(self, known);
             }
             let only_hangs = !app.stalls().is_empty() && app.bugs.is_empty();
             let exchanges = app.trace.exchanges.iter().map(|exchange| &exchange.what);
-            app.had_overloaded_machine = is_overloaded(findings.generator.standstill_max_us, only_hangs, exchanges);
-            app.incidents = incidents.iter().enumerate().map(|(at, incident)| impact(&app, incident, incidents.get(at + 1))).collect();
+            app.had_overloaded_machine =
+                is_overloaded(findings.generator.standstill_max_us, only_hangs, exchanges);
+            app.incidents = incidents
+                .iter()
+                .enumerate()
+                .map(|(at, incident)| impact(&app, incident, incidents.get(at + 1)))
+                .collect();
             app
         };
         self.apps.iter().map(complete).collect()
@@ -392,37 +662,71 @@ impl Analysis {
     /// From the first step or rule to the end of the load.
     fn faults_of(&self, app: &App) -> Option<Range<i64>> {
         let fired_us = app.trace.firings.first().map(|firing| firing.at_ms * 1_000);
-        let first_us = self.steps.steps().next().map(|step| step.requested_us).into_iter().chain(fired_us).min();
-        first_us.zip(self.apps.drain_us).map(|(first_us, drain_us)| first_us..drain_us)
+        let first_us = self
+            .steps
+            .steps()
+            .next()
+            .map(|step| step.requested_us)
+            .into_iter()
+            .chain(fired_us)
+            .min();
+        first_us
+            .zip(self.apps.drain_us)
+            .map(|(first_us, drain_us)| first_us..drain_us)
     }
 
     pub(super) fn behaviours(&self) -> BTreeMap<String, AppBehaviour> {
         let of_app = |app: &App| {
-            let group = self.consumer_groups().iter().find(|group| group.name == app.name);
+            let group = self
+                .consumer_groups()
+                .iter()
+                .find(|group| group.name == app.name);
             let mut behaviour = behaviour::of(app, self.apps.waits.get(&app.name)?, group);
             if let Some(group) = group
                 && app.counts.commits + app.counts.failed_commits > 0
             {
-                behaviour.commits = self.layers.coordinator_blocks(InternalTopic::Offsets, &group.group_id, &self.settings);
+                behaviour.commits = self.layers.coordinator_blocks(
+                    InternalTopic::Offsets,
+                    &group.group_id,
+                    &self.settings,
+                );
             }
             for id in &app.transactional_ids {
-                behaviour.common.splice(..0, self.layers.coordinator_blocks(InternalTopic::Transactions, id, &self.settings));
+                behaviour.common.splice(
+                    ..0,
+                    self.layers
+                        .coordinator_blocks(InternalTopic::Transactions, id, &self.settings),
+                );
             }
             Some((app.name.clone(), behaviour))
         };
-        self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect_tree()
+        self.apps
+            .iter()
+            .filter(|app| app.tracks_progress)
+            .filter_map(of_app)
+            .collect_tree()
     }
 
     /// Whether the plan's producers write what an application reads.
     pub(super) fn has_feeder(&self) -> bool {
         let is_read = |topic: &TopicName| self.apps.iter().any(|app| app.inputs.contains(topic));
-        self.settings.plan.iter().flat_map(|plan| &plan.producers).any(|producers| producers.topics.iter().any(is_read))
+        self.settings
+            .plan
+            .iter()
+            .flat_map(|plan| &plan.producers)
+            .any(|producers| producers.topics.iter().any(is_read))
     }
 
-    /// The longest outage that never ended among those of a stall. A stall without a partition has none, and begins at `from_us`.
+    /// The longest outage that never ended among those of a stall. A stall without a partition has
+    /// none, and begins at `from_us`.
     fn outage_of(&self, app: &str, stall: &Stall, from_us: i64) -> Range<i64> {
         let all = &self.intervals;
-        let open = self.attribution().outages.iter().map(|at| &all.intervals[*at]).filter(|interval| interval.first_ok_us.is_none());
+        let open = self
+            .attribution()
+            .outages
+            .iter()
+            .map(|at| &all.intervals[*at])
+            .filter(|interval| interval.first_ok_us.is_none());
         let own = open.filter(|OutageInterval { pair, .. }| {
             let group = all.groups.name(pair.group);
             let topic = all.topics.name(pair.topic);
@@ -432,32 +736,63 @@ impl Analysis {
                 group == app && stall.instance == Some(pair.producer)
             };
             is_of_client
-                && stall.partitions.iter().any(|partition| partition.topic.as_str() == topic && partition.partition.0 == pair.partition)
+                && stall.partitions.iter().any(|partition| {
+                    partition.topic.as_str() == topic && partition.partition.0 == pair.partition
+                })
         });
-        let from_us = own.map(|interval| interval.first_due_us).min().unwrap_or(from_us);
+        let from_us = own
+            .map(|interval| interval.first_due_us)
+            .min()
+            .unwrap_or(from_us);
         from_us..self.end_us().max(from_us)
     }
 
-    /// The explained parts of an application's outages, and the length of the longest outage. A wait that ended before its first incident
-    /// was part of its start-up.
-    fn stalls_of(&self, app: &str, explainer: &OutageExplainer<'_>, incidents: &[Incident]) -> (Vec<StallSegment>, i64) {
-        let first_ms = incidents.iter().filter(|incident| incident.by_client.contains_key(app)).map(|incident| incident.start_ms).min();
+    /// The explained parts of an application's outages, and the length of the longest outage. A
+    /// wait that ended before its first incident was part of its start-up.
+    fn stalls_of(
+        &self,
+        app: &str,
+        explainer: &OutageExplainer<'_>,
+        incidents: &[Incident],
+    ) -> (Vec<StallSegment>, i64) {
+        let first_ms = incidents
+            .iter()
+            .filter(|incident| incident.by_client.contains_key(app))
+            .map(|incident| incident.start_ms)
+            .min();
         let all = &self.intervals;
         let mut stalls = Vec::new();
         let mut longest_us = 0;
-        for interval in self.attribution().outages.iter().map(|at| &all.intervals[*at]) {
+        for interval in self
+            .attribution()
+            .outages
+            .iter()
+            .map(|at| &all.intervals[*at])
+        {
             let group = all.groups.name(interval.pair.group);
             let until_us = interval.first_ok_us.unwrap_or(self.end_us());
             if owner_of(group) != app || until_us < 0 {
                 continue;
             }
-            if first_ms.is_some_and(|first_ms| first_ms <= millis(until_us) || interval.first_due_us >= 0) {
+            if first_ms
+                .is_some_and(|first_ms| first_ms <= millis(until_us) || interval.first_due_us >= 0)
+            {
                 longest_us = longest_us.max(until_us - interval.first_due_us);
             }
-            let instance = app_of_reader(group).is_none().then_some(interval.pair.producer);
-            let partition = format!("{}/{}", all.topics.name(interval.pair.topic), interval.pair.partition);
-            let stall =
-                |proof: Proof| StallSegment { instance, partition: partition.clone(), began_us: interval.first_due_us, segment: *proof };
+            let instance = app_of_reader(group)
+                .is_none()
+                .then_some(interval.pair.producer);
+            let partition = format!(
+                "{}/{}",
+                all.topics.name(interval.pair.topic),
+                interval.pair.partition
+            );
+            let stall = |proof: Proof| StallSegment {
+                instance,
+                partition: partition.clone(),
+                began_us: interval.first_due_us,
+                segment: *proof,
+            };
             stalls.extend(explainer.explain(interval).into_iter().map(stall));
         }
         (stalls, longest_us)
@@ -467,7 +802,11 @@ impl Analysis {
 fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact {
     let start = incident.start_ms.div_euclid(1_000);
     let end = next.map_or(i64::MAX, |next| next.start_ms.div_euclid(1_000));
-    let seconds = |range: Range<i64>| app.seconds.iter().filter(move |second| range.contains(&second.second));
+    let seconds = |range: Range<i64>| {
+        app.seconds
+            .iter()
+            .filter(move |second| range.contains(&second.second))
+    };
     let own = incident.by_client.get(&app.name);
     AppImpact {
         incident: incident.incident,
@@ -475,8 +814,13 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
         cause: own.map_or(Cause::None, |own| own.cause),
         stalled_pairs: own.map_or(0, |own| own.stalled_pairs),
         never_recovered: own.map_or(0, |own| own.never_recovered),
-        failed: app.is_verifiable().then(|| seconds(start..end).map(|one| one.counts.reported_failed).sum()),
-        is_active: seconds(start - ACTIVE_WITHIN.as_secs().cast_signed()..start).any(|one| one.counts.served > 0),
+        failed: app.is_verifiable().then(|| {
+            seconds(start..end)
+                .map(|one| one.counts.reported_failed)
+                .sum()
+        }),
+        is_active: seconds(start - ACTIVE_WITHIN.as_secs().cast_signed()..start)
+            .any(|one| one.counts.served > 0),
         whole_outages: own.and_then(|own| own.whole_outages),
     }
 }

@@ -1,4 +1,5 @@
-//! Applications as plain values. Field names and codes are an interface: `run.json` holds them in `apps`.
+//! Applications as plain values. Field names and codes are an interface: `run.json` holds them in
+//! `apps`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -18,8 +19,8 @@ use crate::judge::processes::ProcessFacts;
 use crate::judge::timing::COMMIT_INTERVAL;
 use crate::ordering::CollectTree;
 use crate::record::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES, Resumed, SkipReason,
-    WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point,
+    Progress, QUOTED_LINES, Resumed, SkipReason, WireCounts,
 };
 use crate::record::effects::{AppTopics, FlowResult, upstream_of};
 use crate::record::evidence::log;
@@ -40,9 +41,11 @@ pub(crate) struct App {
     pub(crate) counts: WireCounts,
     /// The longest outage after the warm-up of any partition that it writes or reads.
     pub(crate) longest_outage_ms: i64,
-    /// Failed records. The wire does not show when a client gives up, so this comes only from the application's output.
+    /// Failed records. The wire does not show when a client gives up, so this comes only from the
+    /// application's output.
     pub(crate) failed: Option<u64>,
-    /// The records that a broker rejected and that it never sent again, by error. These are lower bounds.
+    /// The records that a broker rejected and that it never sent again, by error. These are lower
+    /// bounds.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) rejected_records: Vec<RejectedRecords>,
     #[serde(flatten)]
@@ -58,10 +61,12 @@ pub(crate) struct App {
     pub(crate) exits: Vec<Timed<AppExit>>,
     pub(crate) resumed: Vec<Timed<Resumed>>,
     pub(crate) bugs: Vec<Bug>,
-    /// The kinds of errors and new warnings that it logged during the load, the most frequent first.
+    /// The kinds of errors and new warnings that it logged during the load, the most frequent
+    /// first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) logged: Vec<LogLines>,
-    /// An upper bound for the share of its time in which it waited for a response other than that to a long poll.
+    /// An upper bound for the share of its time in which it waited for a response other than that
+    /// to a long poll.
     #[serde(skip)]
     pub(crate) waited_per_second: Option<f64>,
     pub(crate) incidents: Vec<AppImpact>,
@@ -83,7 +88,8 @@ pub(crate) struct App {
     /// Offsets that it never fetched.
     #[serde(skip)]
     pub(crate) skips: Vec<Timed<Skip>>,
-    /// From a write that was not acknowledged to a commit of offsets in spite of it, in milliseconds.
+    /// From a write that was not acknowledged to a commit of offsets in spite of it, in
+    /// milliseconds.
     #[serde(skip)]
     pub(crate) early_commits: Vec<Range<i64>>,
     #[serde(skip)]
@@ -91,7 +97,8 @@ pub(crate) struct App {
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
     pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
-    /// The first API with records, and its version, that a broker may have served and the proxy could not decode.
+    /// The first API with records, and its version, that a broker may have served and the proxy
+    /// could not decode.
     #[serde(skip)]
     pub(crate) not_decoded: Option<(String, i16)>,
     /// The first request of each API whose version a broker did not support.
@@ -148,10 +155,12 @@ pub(crate) struct App {
     pub(crate) given_up: BTreeSet<u32>,
     #[serde(skip)]
     pub(crate) unknown_topics: BTreeSet<TopicName>,
-    /// The wire shows a failure shortly before a hang or during it, so its silence is not its own choice.
+    /// The wire shows a failure shortly before a hang or during it, so its silence is not its own
+    /// choice.
     #[serde(skip)]
     pub(crate) hangs_after_failure: bool,
-    /// The failures after which an instance exited with 0, as a part of a sentence, with the time of the exit.
+    /// The failures after which an instance exited with 0, as a part of a sentence, with the time
+    /// of the exit.
     #[serde(skip)]
     pub(crate) exit_failures: Vec<Timed<(u32, String)>>,
     #[serde(skip)]
@@ -216,7 +225,8 @@ pub(crate) struct AppWork {
     pub(crate) not_fetched: Option<u64>,
     pub(crate) not_committed: Option<u64>,
     pub(crate) committed_lag: Option<u64>,
-    /// Acknowledged records of transactions that did not commit, and of those whose commit got no response. `None` without transactions.
+    /// Acknowledged records of transactions that did not commit, and of those whose commit got no
+    /// response. `None` without transactions.
     pub(crate) uncommitted: Option<u64>,
     pub(crate) commit_unknown: Option<u64>,
     /// How long the run was extended for this application.
@@ -286,7 +296,8 @@ pub(crate) struct AppImpact {
     pub(crate) never_recovered: u64,
     /// Reported from this incident's start until the next one's.
     pub(crate) failed: Option<u64>,
-    /// Whether it was being served shortly before the incident. If not, the absence of an outage proves nothing.
+    /// Whether it was being served shortly before the incident. If not, the absence of an outage
+    /// proves nothing.
     pub(crate) is_active: bool,
     /// `None` if none of its outages spans several incidents.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -300,20 +311,40 @@ impl App {
 
     /// The failure of the proxy's TLS handshakes, if it has continued during a stall.
     pub(crate) fn tls_failure_in(&self, stall: &AppHang) -> Option<&(BrokerId, String)> {
-        self.tls_failure.as_ref().filter(|failure| failure.at_ms >= stall.start_ms).map(|failure| &failure.what)
+        self.tls_failure
+            .as_ref()
+            .filter(|failure| failure.at_ms >= stall.start_ms)
+            .map(|failure| &failure.what)
     }
 
-    /// Whether its fetch position on a partition advanced in most of this time, and its committed offset did not.
-    pub(crate) fn only_commits_waited(&self, partition: &TopicPartition, during_ms: &Range<i64>) -> bool {
-        let samples = Vec::from_iter(self.offsets.get(partition).into_iter().flatten().filter(|one| during_ms.contains(&one.at_ms)));
-        let fetching = samples.windows(2).filter(|pair| pair[1].position > pair[0].position && pair[1].committed == pair[0].committed);
-        self.counts.commits + self.counts.failed_commits > 0 && 2_000 * fetching.count() as i64 > during_ms.end - during_ms.start
+    /// Whether its fetch position on a partition advanced in most of this time, and its committed
+    /// offset did not.
+    pub(crate) fn only_commits_waited(
+        &self,
+        partition: &TopicPartition,
+        during_ms: &Range<i64>,
+    ) -> bool {
+        let samples = Vec::from_iter(
+            self.offsets
+                .get(partition)
+                .into_iter()
+                .flatten()
+                .filter(|one| during_ms.contains(&one.at_ms)),
+        );
+        let fetching = samples.windows(2).filter(|pair| {
+            pair[1].position > pair[0].position && pair[1].committed == pair[0].committed
+        });
+        self.counts.commits + self.counts.failed_commits > 0
+            && 2_000 * fetching.count() as i64 > during_ms.end - during_ms.start
     }
 
     /// The offsets that it committed after this time.
     pub(crate) fn committed_after(&self, at_ms: i64) -> u64 {
         let of_partition = |samples: &Vec<OffsetSample>| {
-            let before = samples.iter().rfind(|sample| sample.at_ms <= at_ms)?.committed?;
+            let before = samples
+                .iter()
+                .rfind(|sample| sample.at_ms <= at_ms)?
+                .committed?;
             u64::try_from(samples.last()?.committed? - before).ok()
         };
         self.offsets.values().filter_map(of_partition).sum()
@@ -321,16 +352,23 @@ impl App {
 
     /// The audit finds only identical records, and a repeated output can differ, as in a timestamp.
     pub(super) fn leave_duplicates_to_flow(&mut self) {
-        if self.audit.duplicated == Some(0) && self.audit.identical == Some(0) && !self.is_verifiable() {
+        if self.audit.duplicated == Some(0)
+            && self.audit.identical == Some(0)
+            && !self.is_verifiable()
+        {
             self.audit.duplicated = None;
         }
     }
 
     pub(crate) fn rejected(&self) -> u64 {
-        self.rejected_records.iter().map(|record| record.records).sum()
+        self.rejected_records
+            .iter()
+            .map(|record| record.records)
+            .sum()
     }
 
-    /// The offsets that it passed without fetching them. It can also skip records that it has fetched.
+    /// The offsets that it passed without fetching them. It can also skip records that it has
+    /// fetched.
     pub(crate) fn skipped_on_wire(&self) -> u64 {
         self.skips.iter().map(|skip| skip.what.offsets).sum()
     }
@@ -345,14 +383,23 @@ impl App {
 
     /// Topics that it requested and that did not exist then or later.
     pub(crate) fn missing_topics(&self) -> impl Iterator<Item = &TopicName> {
-        self.unknown_topics.iter().filter(|topic| !self.topics.contains(*topic) && !self.inputs.contains(*topic))
+        self.unknown_topics
+            .iter()
+            .filter(|topic| !self.topics.contains(*topic) && !self.inputs.contains(*topic))
     }
 
-    /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request may be a check for an optional topic.
+    /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request
+    /// may be a check for an optional topic.
     pub(crate) fn lacks_topic(&self) -> bool {
-        let requesting = self.seconds.iter().filter(|second| second.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
+        let requesting = self.seconds.iter().filter(|second| {
+            second
+                .counts
+                .errors
+                .contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION")
+        });
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
-        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
+        self.missing_topics().next().is_some()
+            && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
     }
 
     pub(crate) fn ends_without_process(&self) -> bool {
@@ -364,24 +411,37 @@ impl App {
     }
 
     pub(crate) fn is_in_crash_loop(&self) -> bool {
-        self.exits.iter().any(|exit| exit.what.is_crash && exit.what.exit.is_restarted)
+        self.exits
+            .iter()
+            .any(|exit| exit.what.is_crash && exit.what.exit.is_restarted)
     }
 
     /// The second in which it first read or wrote a record.
     pub(crate) fn first_record_second(&self) -> Option<i64> {
         self.seconds
             .iter()
-            .find(|second| second.counts.acknowledged + second.counts.fetched + second.counts.sent_without_acks > 0)
+            .find(|second| {
+                second.counts.acknowledged + second.counts.fetched + second.counts.sent_without_acks
+                    > 0
+            })
             .map(|one| one.second)
     }
 
     pub(crate) fn restarts(&self) -> usize {
-        self.exits.iter().filter(|exit| exit.what.exit.is_restarted).count()
+        self.exits
+            .iter()
+            .filter(|exit| exit.what.exit.is_restarted)
+            .count()
     }
 
     /// Whether the instance that last handled the stalled work has crashed.
     pub(crate) fn crash_explains(&self, stall: &AppHang) -> bool {
-        self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
+        self.exits.iter().any(|exit| {
+            exit.what.is_crash
+                && stall
+                    .instance
+                    .is_none_or(|instance| instance == exit.what.exit.instance)
+        })
     }
 
     pub(crate) fn stalls(&self) -> &[AppHang] {
@@ -393,8 +453,15 @@ impl App {
         let lag = |one: &Timed<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
         let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
         // Lag rises and falls with each commit.
-        let min_lag = later.iter().rev().take(COMMIT_INTERVAL.as_secs() as usize + 1).filter_map(lag).min().unwrap_or(0);
-        let per_second = later.last().and_then(|last| last.what.input).unwrap_or(0) / self.progress.len().max(1) as u64;
+        let min_lag = later
+            .iter()
+            .rev()
+            .take(COMMIT_INTERVAL.as_secs() as usize + 1)
+            .filter_map(lag)
+            .min()
+            .unwrap_or(0);
+        let per_second = later.last().and_then(|last| last.what.input).unwrap_or(0)
+            / self.progress.len().max(1) as u64;
         self.stalls().is_empty()
             && !self.is_undecided
             && !self.is_in_crash_loop()
@@ -407,7 +474,8 @@ impl App {
         self.not_decoded.is_some()
     }
 
-    /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
+    /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire
+    /// are only a lower bound.
     pub(crate) fn writes_without_acks(&self) -> bool {
         self.is_process() && self.counts.sent_without_acks > 0
     }
@@ -424,7 +492,13 @@ impl App {
 
     /// `librdkafka 2.6.0`, or the client ID of a client that does not name its software.
     pub(crate) fn software(&self) -> String {
-        let named = self.clients.iter().filter_map(|client| Some(format!("{} {}", client.software.as_ref()?, client.version.as_ref()?)));
+        let named = self.clients.iter().filter_map(|client| {
+            Some(format!(
+                "{} {}",
+                client.software.as_ref()?,
+                client.version.as_ref()?
+            ))
+        });
         let mut names: BTreeSet<String> = named.collect_tree();
         if names.is_empty() {
             names.extend(
@@ -435,16 +509,25 @@ impl App {
                     .map(|client| format!("client ID `{}`", client.client_id)),
             );
         }
-        Vec::from_iter(names).join(", ").replace(char::is_control, " ")
+        Vec::from_iter(names)
+            .join(", ")
+            .replace(char::is_control, " ")
     }
 }
 
-/// The applications that answer for a flow. Of those that its result names, they are the ones that feed its output, if any is seen to.
-pub(in crate::analyze) fn apps_of_flow<'a>(result: &'a FlowResult, all_apps: impl Iterator<Item = &'a App>) -> Vec<String> {
+/// The applications that answer for a flow. Of those that its result names, they are the ones that
+/// feed its output, if any is seen to.
+pub(in crate::analyze) fn apps_of_flow<'a>(
+    result: &'a FlowResult,
+    all_apps: impl Iterator<Item = &'a App>,
+) -> Vec<String> {
     let mut names = result.apps.clone();
     let Some(to) = &result.to else { return names };
-    let topics =
-        Vec::from_iter(all_apps.map(|app| AppTopics { name: &app.name, inputs: app.inputs.iter().collect_tree(), outputs: &app.outputs }));
+    let topics = Vec::from_iter(all_apps.map(|app| AppTopics {
+        name: &app.name,
+        inputs: app.inputs.iter().collect_tree(),
+        outputs: &app.outputs,
+    }));
     let upstream = upstream_of(to, &topics);
     if names.iter().any(|name| upstream.contains(name.as_str())) {
         names.retain(|name| upstream.contains(name.as_str()));
@@ -455,15 +538,27 @@ pub(in crate::analyze) fn apps_of_flow<'a>(result: &'a FlowResult, all_apps: imp
 impl AppExit {
     /// `exited with code 1: last line`.
     pub(crate) fn describe(&self, app: &str) -> String {
-        let Exit { instance, code, last_output, logged_error, .. } = &self.exit;
-        let how = code.map_or_else(|| "ended without an exit code".to_owned(), |code| format!("exited with code {code}"));
+        let Exit {
+            instance,
+            code,
+            last_output,
+            logged_error,
+            ..
+        } = &self.exit;
+        let how = code.map_or_else(
+            || "ended without an exit code".to_owned(),
+            |code| format!("exited with code {code}"),
+        );
         let last = last_output[last_output.len().saturating_sub(QUOTED_LINES)..]
             .iter()
             .map(|line| log::message(line))
             .collect::<Vec<_>>()
             .join(" | ");
         let output = match logged_error {
-            Some(error) => format!("; the first of its last errors (apps/{app}-{instance}.log): {}", log::message(error)),
+            Some(error) => format!(
+                "; the first of its last errors (apps/{app}-{instance}.log): {}",
+                log::message(error)
+            ),
             None if last.is_empty() => String::new(),
             None => format!("; its last output (apps/{app}-{instance}.log): {last}"),
         };

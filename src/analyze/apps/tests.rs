@@ -9,11 +9,30 @@ use crate::record::sample::{Pair, Sample};
 
 /// An application that has written during the warm-up.
 fn started() -> Sample {
-    let counts = WireCounts { requests: [("Produce".to_owned(), 1)].into(), ..WireCounts::default() };
+    let counts = WireCounts {
+        requests: [("Produce".to_owned(), 1)].into(),
+        ..WireCounts::default()
+    };
     Sample::new(&[("app", 1)])
         .started(|run| APP_ENGINE.clone_into(&mut run.groups[0].engine))
-        .at(-10_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: true }.of("app"))
-        .at(-9_000, AppEvent::Second(Box::new(AppSecond { second: -10, counts, ..AppSecond::default() })).of("app"))
+        .at(
+            -10_000,
+            AppEvent::Started {
+                kind: AppKind::Process,
+                tracks_progress: true,
+                has_history: true,
+            }
+            .of("app"),
+        )
+        .at(
+            -9_000,
+            AppEvent::Second(Box::new(AppSecond {
+                second: -10,
+                counts,
+                ..AppSecond::default()
+            }))
+            .of("app"),
+        )
 }
 
 fn flow(duplicated: u64) -> FlowResult {
@@ -26,7 +45,13 @@ fn flow(duplicated: u64) -> FlowResult {
         keeps_order: false,
         apps: vec!["app".to_owned()],
         may_be_filter: false,
-        outcome: FlowOutcome { counts: FlowCounts { duplicated: Some(duplicated), ..FlowCounts::default() }, ..FlowOutcome::default() },
+        outcome: FlowOutcome {
+            counts: FlowCounts {
+                duplicated: Some(duplicated),
+                ..FlowCounts::default()
+            },
+            ..FlowOutcome::default()
+        },
         took_ms: 0,
     }
 }
@@ -34,7 +59,10 @@ fn flow(duplicated: u64) -> FlowResult {
 /// The application, and the number of incidents.
 fn analyse(events: impl FnOnce(Sample) -> Sample) -> (App, usize) {
     let analysis = Analysis::of_sample(&events(started()).end(30_000));
-    (analysis.findings().apps[0].clone(), analysis.findings().incidents.len())
+    (
+        analysis.findings().apps[0].clone(),
+        analysis.findings().incidents.len(),
+    )
 }
 
 #[test]
@@ -48,10 +76,21 @@ fn a_wait_from_the_warm_up_is_an_outage_only_if_it_is_an_incident() {
 #[test]
 fn records_that_all_differ_are_not_called_free_of_duplicates_if_a_flow_finds_some() {
     for (duplicated, expected) in [(0, Some(0)), (9, None)] {
-        let audit = AppEvent::Audit(AppAudit { duplicated: Some(0), identical: Some(0), ..AppAudit::default() }).of("app");
+        let audit = AppEvent::Audit(AppAudit {
+            duplicated: Some(0),
+            identical: Some(0),
+            ..AppAudit::default()
+        })
+        .of("app");
         let flow = RunEvent::Flow(Box::new(flow(duplicated))).into_event();
         for [first, second] in [[audit.clone(), flow.clone()], [flow, audit]] {
-            assert_eq!(analyse(|run| run.at(20_000, first).at(20_000, second)).0.audit.duplicated, expected);
+            assert_eq!(
+                analyse(|run| run.at(20_000, first).at(20_000, second))
+                    .0
+                    .audit
+                    .duplicated,
+                expected
+            );
         }
     }
 }
@@ -59,10 +98,29 @@ fn records_that_all_differ_are_not_called_free_of_duplicates_if_a_flow_finds_som
 #[test]
 fn an_application_that_was_idle_from_the_first_step_on_was_not_tested() {
     let reasons = |last_second: i64| {
-        let counts = WireCounts { connections: 1, requests: [("Produce".to_owned(), 1)].into(), ..WireCounts::default() };
-        let second = AppSecond { second: last_second, counts, ..AppSecond::default() };
-        let run = started().at((last_second + 1) * 1_000, AppEvent::Second(Box::new(second)).of("app")).step(1, "pause", "1", 12_000);
-        Vec::from_iter(Analysis::of_sample(&run.end(30_000)).findings().reason_codes.iter().map(|code| code.name))
+        let counts = WireCounts {
+            connections: 1,
+            requests: [("Produce".to_owned(), 1)].into(),
+            ..WireCounts::default()
+        };
+        let second = AppSecond {
+            second: last_second,
+            counts,
+            ..AppSecond::default()
+        };
+        let run = started()
+            .at(
+                (last_second + 1) * 1_000,
+                AppEvent::Second(Box::new(second)).of("app"),
+            )
+            .step(1, "pause", "1", 12_000);
+        Vec::from_iter(
+            Analysis::of_sample(&run.end(30_000))
+                .findings()
+                .reason_codes
+                .iter()
+                .map(|code| code.name),
+        )
     };
     assert!(reasons(5).contains(&"app_without_work"));
     assert!(!reasons(15).contains(&"app_without_work"));
@@ -71,8 +129,13 @@ fn an_application_that_was_idle_from_the_first_step_on_was_not_tested() {
 #[test]
 fn only_a_flow_with_an_order_shows_that_no_records_were_reordered() {
     let verdict = |keeps_order| {
-        let flow = FlowResult { keeps_order, ..flow(0) };
-        let run = started().expect("records.out-of-order", "==", 0.0).at(29_000, RunEvent::Flow(Box::new(flow)).into_event());
+        let flow = FlowResult {
+            keeps_order,
+            ..flow(0)
+        };
+        let run = started()
+            .expect("records.out-of-order", "==", 0.0)
+            .at(29_000, RunEvent::Flow(Box::new(flow)).into_event());
         let analysis = Analysis::of_sample(&run.audit_ended(29_000, |_| {}).end(30_000));
         analysis.findings().expectations[0].met
     };

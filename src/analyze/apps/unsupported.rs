@@ -17,15 +17,28 @@ pub(crate) struct UnsupportedRequest {
 
 impl UnsupportedRequest {
     pub(crate) fn describe(&self, app: &str) -> String {
-        let Self { node, version, lowest, highest, .. } = self;
-        format!("`{app}` sent a {} request of version {version}; broker {node} supports versions {lowest} to {highest}", api_name(self.api))
+        let Self {
+            node,
+            version,
+            lowest,
+            highest,
+            ..
+        } = self;
+        format!(
+            "`{app}` sent a {} request of version {version}; broker {node} supports versions \
+             {lowest} to {highest}",
+            api_name(self.api)
+        )
     }
 }
 
 impl App {
-    /// Its Produce and Fetch requests whose version the broker has removed. The proxy does not decode them, so no stall shows their records.
+    /// Its Produce and Fetch requests whose version the broker has removed. The proxy does not
+    /// decode them, so no stall shows their records.
     pub(crate) fn obsolete_requests(&self) -> impl Iterator<Item = &UnsupportedRequest> {
-        self.unsupported.iter().filter(|one| one.version < one.lowest && ["Produce", "Fetch"].contains(&api_name(one.api).as_str()))
+        self.unsupported.iter().filter(|one| {
+            one.version < one.lowest && ["Produce", "Fetch"].contains(&api_name(one.api).as_str())
+        })
     }
 
     /// Whether the outages on the wire are only a lower bound.

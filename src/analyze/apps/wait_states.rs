@@ -8,19 +8,34 @@ use crate::analyze::explanation::model::{CauseSegment, WaitState};
 use crate::judge::loops::by_instance;
 
 impl Analysis {
-    pub(in crate::analyze) fn wait_states(&self, client: &str, stall: &[CauseSegment]) -> Vec<WaitState> {
-        let Some((first, last)) = stall.first().zip(stall.last()) else { return Vec::new() };
+    pub(in crate::analyze) fn wait_states(
+        &self,
+        client: &str,
+        stall: &[CauseSegment],
+    ) -> Vec<WaitState> {
+        let Some((first, last)) = stall.first().zip(stall.last()) else {
+            return Vec::new();
+        };
         let stall_ms = first.start_ms..last.start_ms + last.duration_ms;
         let Some((app, waits)) = self.apps.process(client).zip(self.apps.waits.get(client)) else {
             return self.signals.wait_states(client, &stall_ms, None);
         };
         let down = |instance: u32| -> Vec<Range<i64>> {
-            waits.down.iter().filter(|(of, _)| *of == instance).map(|(_, during)| during.clone()).collect()
+            waits
+                .down
+                .iter()
+                .filter(|(of, _)| *of == instance)
+                .map(|(_, during)| during.clone())
+                .collect()
         };
         let instances = by_instance(&app.seconds);
         // The observations of a whole application also have the brokers and their messages.
         if instances.len() <= 1 {
-            return self.signals.wait_states(client, &stall_ms, Some(&down(instances.keys().next().copied().unwrap_or(0))));
+            return self.signals.wait_states(
+                client,
+                &stall_ms,
+                Some(&down(instances.keys().next().copied().unwrap_or(0))),
+            );
         }
         let mut all = Vec::new();
         for (instance, seconds) in instances {
@@ -29,11 +44,18 @@ impl Analysis {
             for second in &seconds {
                 own.add_instance_second(&name, second);
             }
-            for one in waits.unanswered.iter().filter(|one| one.instance == instance) {
+            for one in waits
+                .unanswered
+                .iter()
+                .filter(|one| one.instance == instance)
+            {
                 own.add_unanswered(&name, &one.api, one.node, &one.during);
             }
             let states = own.wait_states(&name, &stall_ms, Some(&down(instance)));
-            all.extend(states.into_iter().map(|state| WaitState { instance: Some(instance), ..state }));
+            all.extend(states.into_iter().map(|state| WaitState {
+                instance: Some(instance),
+                ..state
+            }));
         }
         all
     }

@@ -22,12 +22,25 @@ impl Audit {
     pub(in crate::analyze) fn lost_by_position(&self) -> Vec<LossAtPosition<'_>> {
         let mut positions = BTreeMap::new();
         for lost in &self.lost {
-            let partition = TopicPartition { topic: lost.topic.clone(), partition: lost.partition };
-            let new =
-                LossAtPosition { group: &lost.group, partition: partition.clone(), place: lost.place, records: 0, due_us: (None, None) };
-            let at = positions.entry((&lost.group, partition, position_key(lost.place))).or_insert(new);
+            let partition = TopicPartition {
+                topic: lost.topic.clone(),
+                partition: lost.partition,
+            };
+            let new = LossAtPosition {
+                group: &lost.group,
+                partition: partition.clone(),
+                place: lost.place,
+                records: 0,
+                due_us: (None, None),
+            };
+            let at = positions
+                .entry((&lost.group, partition, position_key(lost.place)))
+                .or_insert(new);
             at.records += lost.records;
-            at.due_us = (at.due_us.0.max(lost.due_after_us), at.due_us.1.into_iter().chain(lost.due_before_us).min());
+            at.due_us = (
+                at.due_us.0.max(lost.due_after_us),
+                at.due_us.1.into_iter().chain(lost.due_before_us).min(),
+            );
         }
         positions.into_values().collect()
     }
@@ -37,23 +50,46 @@ impl Audit {
         self.ended.as_ref().map_or(0, |ended| ended.lost_unlisted)
     }
 
-    pub(in crate::analyze) fn damaged(&self) -> &BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>> {
+    pub(in crate::analyze) fn damaged(
+        &self,
+    ) -> &BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>> {
         &self.damaged
     }
 
     /// The start of each second with retries, in milliseconds, and their records.
     pub(in crate::analyze) fn retries_of(&self, group: &str) -> impl Iterator<Item = (i64, u64)> {
-        self.retries.get(group).into_iter().flatten().map(|(second, records)| (second * 1_000, *records))
+        self.retries
+            .get(group)
+            .into_iter()
+            .flatten()
+            .map(|(second, records)| (second * 1_000, *records))
     }
 
     /// In epoch order. Empty unless the metadata log was read.
     pub(in crate::analyze) fn elections_of(&self, partition: &TopicPartition) -> Vec<Election> {
-        self.elections.by_partition.get(partition).into_iter().flat_map(BTreeMap::values).copied().collect()
+        self.elections
+            .by_partition
+            .get(partition)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .copied()
+            .collect()
     }
 
-    pub(in crate::analyze) fn elections_in<'a>(&'a self, topic: &'a TopicName) -> impl Iterator<Item = (&'a TopicPartition, Election)> {
-        let partitions = self.elections.by_partition.iter().filter(move |(partition, _)| partition.topic == *topic);
-        partitions.flat_map(|(partition, elections)| elections.values().map(move |election| (partition, *election)))
+    pub(in crate::analyze) fn elections_in<'a>(
+        &'a self,
+        topic: &'a TopicName,
+    ) -> impl Iterator<Item = (&'a TopicPartition, Election)> {
+        let partitions = self
+            .elections
+            .by_partition
+            .iter()
+            .filter(move |(partition, _)| partition.topic == *topic);
+        partitions.flat_map(|(partition, elections)| {
+            elections
+                .values()
+                .map(move |election| (partition, *election))
+        })
     }
 
     pub(in crate::analyze) fn restarts(&self) -> &[Restart] {
@@ -62,7 +98,12 @@ impl Audit {
 
     /// The first offset that the audit found in a partition's log. `None` if it was not read.
     pub(in crate::analyze) fn log_start_offset(&self, partition: &TopicPartition) -> Option<u64> {
-        self.partitions.get(partition).filter(|log| log.unread.is_none())?.log_start_offset.try_into().ok()
+        self.partitions
+            .get(partition)
+            .filter(|log| log.unread.is_none())?
+            .log_start_offset
+            .try_into()
+            .ok()
     }
 
     pub(in crate::analyze) fn deleted_at(&self, topic: &TopicName) -> Option<i64> {

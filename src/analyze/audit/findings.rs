@@ -1,4 +1,5 @@
-//! The audit's results as plain values. Field names are an interface: `docs/reference/output.md` lists them.
+//! The audit's results as plain values. Field names are an interface: `docs/reference/output.md`
+//! lists them.
 
 use serde::{Deserialize, Serialize};
 
@@ -80,8 +81,8 @@ pub(crate) struct LostFinding {
     pub(crate) due_after_ms: Option<i64>,
     /// The records were due before this time.
     pub(crate) due_before_ms: Option<i64>,
-    /// The first offset written by the leader of `leader_epoch`, where the other replicas truncated. `None` if no leader change caused the
-    /// loss.
+    /// The first offset written by the leader of `leader_epoch`, where the other replicas
+    /// truncated. `None` if no leader change caused the loss.
     pub(crate) truncated_at: Option<i64>,
     /// That leader's epoch.
     pub(crate) leader_epoch: Option<i32>,
@@ -100,27 +101,43 @@ pub(crate) struct LostFinding {
 impl AuditFinding {
     /// Whether the audit covered all records of `group`, or of all groups if `None`.
     pub(crate) fn is_complete(&self, group: Option<&str>) -> bool {
-        let is_identified = !self.unidentified.iter().any(|name| group.is_none_or(|group| name == group));
+        let is_identified = !self
+            .unidentified
+            .iter()
+            .any(|name| group.is_none_or(|group| name == group));
         self.unread.is_empty() && self.refused == 0 && is_identified
     }
 
-    /// How many indeterminate records are not in the log. `None` if one could be among the records that were not read or not identified.
+    /// How many indeterminate records are not in the log. `None` if one could be among the records
+    /// that were not read or not identified.
     pub(crate) fn indeterminate_absent(&self, group: Option<&str>) -> Option<u64> {
         let counts = self.counts(group);
         let is_known = self.is_complete(group) && self.corrupt == 0 && counts.unreported_found == 0;
-        is_known.then(|| counts.indeterminate.saturating_sub(counts.indeterminate_found))
+        is_known.then(|| {
+            counts
+                .indeterminate
+                .saturating_sub(counts.indeterminate_found)
+        })
     }
 
     /// What the audit left out. `None` if it is complete.
     pub(crate) fn gap(&self, group: Option<&str>) -> Option<String> {
-        if self.is_complete(group) { None } else { super::remarks(self).pop() }
+        if self.is_complete(group) {
+            None
+        } else {
+            super::remarks(self).pop()
+        }
     }
 
     /// The counts of `group`, or the totals if `None`.
     pub(crate) fn counts(&self, group: Option<&str>) -> AuditCounts {
         match group {
             None => self.totals,
-            Some(name) => self.groups.iter().find(|group| group.name == name).map_or_else(AuditCounts::default, |group| group.counts),
+            Some(name) => self
+                .groups
+                .iter()
+                .find(|group| group.name == name)
+                .map_or_else(AuditCounts::default, |group| group.counts),
         }
     }
 }

@@ -13,7 +13,8 @@ use crate::record::files::millis;
 use crate::record::layer_events::{ControllerChange, PartitionState};
 use crate::record::step::StepLedger;
 
-/// Only a partition's first elections are kept. With more leader changes than this, no single one explains a loss.
+/// Only a partition's first elections are kept. With more leader changes than this, no single one
+/// explains a loss.
 const ELECTIONS_MAX: usize = 1_000;
 /// Only the positions with the most lost records are reported.
 const POSITIONS_MAX: usize = 50;
@@ -52,21 +53,35 @@ impl Elections {
             Event::ControllerRecord(record) => record,
             Event::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
             other => {
-                if let Some(&RunEvent::DataRemoved { node, is_whole_disk }) = RunEvent::of(other) {
-                    self.restarts.push(Restart { at_us: timed.time_us, node, lost_whole_disk: Some(is_whole_disk) });
+                if let Some(&RunEvent::DataRemoved {
+                    node,
+                    is_whole_disk,
+                }) = RunEvent::of(other)
+                {
+                    self.restarts.push(Restart {
+                        at_us: timed.time_us,
+                        node,
+                        lost_whole_disk: Some(is_whole_disk),
+                    });
                 }
                 return;
             }
         };
         match &record.change {
             ControllerChange::BrokerRegistered(state) if self.restarts.len() < ELECTIONS_MAX => {
-                self.restarts.push(Restart { at_us: timed.time_us, node: state.broker, lost_whole_disk: None });
+                self.restarts.push(Restart {
+                    at_us: timed.time_us,
+                    node: state.broker,
+                    lost_whole_disk: None,
+                });
             }
-            ControllerChange::PartitionCreated(state) | ControllerChange::PartitionChanged(state) => {
+            ControllerChange::PartitionCreated(state)
+            | ControllerChange::PartitionChanged(state) => {
                 self.add_election(timed.time_us, record.offset, state);
             }
             ControllerChange::TopicRemoved { topic, .. } => {
-                self.deleted.insert(topic.clone(), (record.offset, timed.time_us));
+                self.deleted
+                    .insert(topic.clone(), (record.offset, timed.time_us));
             }
             _ => {}
         }
@@ -82,7 +97,10 @@ impl Elections {
 
     fn add_election(&mut self, at_us: i64, offset: i64, state: &PartitionState) {
         let Some(leader) = state.leader else { return };
-        let key = TopicPartition { topic: state.topic.clone(), partition: state.partition };
+        let key = TopicPartition {
+            topic: state.topic.clone(),
+            partition: state.partition,
+        };
         let elections = self.by_partition.entry(key).or_default();
         if elections.len() < ELECTIONS_MAX {
             elections.entry(state.leader_epoch).or_insert(Election {
@@ -97,30 +115,59 @@ impl Elections {
 
     /// Groups lost records by position in the log, largest loss first.
     pub(super) fn explain(&self, lost: &[LostRecords], steps: &StepLedger) -> Vec<LostFinding> {
-        let mut positions: BTreeMap<(TopicPartition, PositionKey), Vec<&LostRecords>> = BTreeMap::new();
+        let mut positions: BTreeMap<(TopicPartition, PositionKey), Vec<&LostRecords>> =
+            BTreeMap::new();
         for records in lost {
-            let partition = TopicPartition { topic: records.topic.clone(), partition: records.partition };
-            positions.entry((partition, position_key(records.place))).or_default().push(records);
+            let partition = TopicPartition {
+                topic: records.topic.clone(),
+                partition: records.partition,
+            };
+            positions
+                .entry((partition, position_key(records.place)))
+                .or_default()
+                .push(records);
         }
-        let mut findings: Vec<LostFinding> =
-            positions.into_iter().map(|((partition, _), ranges)| self.finding(&partition, &ranges, steps)).collect();
+        let mut findings: Vec<LostFinding> = positions
+            .into_iter()
+            .map(|((partition, _), ranges)| self.finding(&partition, &ranges, steps))
+            .collect();
         findings.order_by_key(|finding| std::cmp::Reverse(finding.records));
         findings.truncate(POSITIONS_MAX);
         findings
     }
 
-    fn finding(&self, partition: &TopicPartition, ranges: &[&LostRecords], steps: &StepLedger) -> LostFinding {
+    fn finding(
+        &self,
+        partition: &TopicPartition,
+        ranges: &[&LostRecords],
+        steps: &StepLedger,
+    ) -> LostFinding {
         let place = ranges[0].place;
-        let producers: BTreeSet<(&str, ProducerIndex)> = ranges.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect_tree();
+        let producers: BTreeSet<(&str, ProducerIndex)> = ranges
+            .iter()
+            .map(|lost| (lost.group.as_str(), lost.producer))
+            .collect_tree();
         // If one time is unknown, so is the bound.
-        let all = |of: fn(&LostRecords) -> Option<i64>| ranges.iter().map(|lost| of(lost)).collect::<Option<Vec<i64>>>();
+        let all = |of: fn(&LostRecords) -> Option<i64>| {
+            ranges
+                .iter()
+                .map(|lost| of(lost))
+                .collect::<Option<Vec<i64>>>()
+        };
         let due_after_us = all(|lost| lost.due_after_us).and_then(|times| times.into_iter().min());
-        let due_before_us = all(|lost| lost.due_before_us).and_then(|times| times.into_iter().max());
+        let due_before_us =
+            all(|lost| lost.due_before_us).and_then(|times| times.into_iter().max());
         let (epoch, truncated_at) = match place {
-            LostPlace::LeaderChange { epoch, start_offset, .. } => (Some(epoch), Some(start_offset)),
+            LostPlace::LeaderChange {
+                epoch,
+                start_offset,
+                ..
+            } => (Some(epoch), Some(start_offset)),
             _ => (None, None),
         };
-        let election = epoch.and_then(|epoch| self.by_partition.get(partition)?.get(&epoch)).copied();
+        let election = epoch
+            .and_then(|epoch| self.by_partition.get(partition)?.get(&epoch))
+            .copied();
         let is_deleted = self.deleted.contains_key(&partition.topic);
         LostFinding {
             topic: partition.topic.to_string(),
@@ -142,8 +189,13 @@ impl Elections {
 
 /// The last step, other than a wait, requested by `at_us`.
 fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
-    let before = steps.steps().filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
-    before.last().map(|step| step.step).map(|StepNumber(number)| number)
+    let before = steps
+        .steps()
+        .filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
+    before
+        .last()
+        .map(|step| step.step)
+        .map(|StepNumber(number)| number)
 }
 
 /// Identifies the position of a loss: its kind, epoch and offset.
@@ -151,7 +203,11 @@ type PositionKey = (u8, i32, i64);
 
 pub(super) fn position_key(place: LostPlace) -> PositionKey {
     match place {
-        LostPlace::LeaderChange { epoch, start_offset, .. } => (0, epoch.0, start_offset),
+        LostPlace::LeaderChange {
+            epoch,
+            start_offset,
+            ..
+        } => (0, epoch.0, start_offset),
         LostPlace::BeforeStart { log_start_offset } => (1, 0, log_start_offset),
         LostPlace::WithinEpoch { epoch } => (2, epoch.0, 0),
         LostPlace::SinceEpoch { epoch } => (3, epoch.0, 0),

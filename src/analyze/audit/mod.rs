@@ -1,7 +1,8 @@
-//! Summarises the audit (`crate::audit`): counts by group, unreadable partitions, and where records were lost.
+//! Summarises the audit (`crate::audit`): counts by group, unreadable partitions, and where records
+//! were lost.
 //!
-//! The audit finds the leader epochs between which records are missing. The metadata log shows when that leader was elected, and whether
-//! the election was clean. This module joins the two.
+//! The audit finds the leader epochs between which records are missing. The metadata log shows when
+//! that leader was elected, and whether the election was clean. This module joins the two.
 
 mod evidence;
 pub(crate) mod findings;
@@ -45,23 +46,55 @@ impl Audit {
         self.elections.fold(timed);
         match &timed.event {
             Event::AuditPartition(partition) => {
-                let key = TopicPartition { topic: partition.topic.clone(), partition: partition.partition };
+                let key = TopicPartition {
+                    topic: partition.topic.clone(),
+                    partition: partition.partition,
+                };
                 self.partitions.insert(key, (**partition).clone());
             }
             Event::AuditPair(pair) => {
-                self.groups.entry(pair.group.clone()).or_default().add(&pair.counts);
-                let partition = || TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
+                self.groups
+                    .entry(pair.group.clone())
+                    .or_default()
+                    .add(&pair.counts);
+                let partition = || TopicPartition {
+                    topic: pair.topic.clone(),
+                    partition: pair.partition,
+                };
                 if pair.counts.duplicated + pair.counts.out_of_order > 0 {
-                    self.damaged.entry(pair.group.clone()).or_default().entry(partition()).or_default().add(&pair.counts);
+                    self.damaged
+                        .entry(pair.group.clone())
+                        .or_default()
+                        .entry(partition())
+                        .or_default()
+                        .add(&pair.counts);
                 }
-                let absent = pair.counts.indeterminate.saturating_sub(pair.counts.indeterminate_found);
+                let absent = pair
+                    .counts
+                    .indeterminate
+                    .saturating_sub(pair.counts.indeterminate_found);
                 if absent > 0 {
-                    *self.absent.entry(pair.group.clone()).or_default().entry(partition()).or_default() += absent;
+                    *self
+                        .absent
+                        .entry(pair.group.clone())
+                        .or_default()
+                        .entry(partition())
+                        .or_default() += absent;
                 }
             }
-            Event::BatchError { group, retried: true, records: records @ 1.., .. } => {
+            Event::BatchError {
+                group,
+                retried: true,
+                records: records @ 1..,
+                ..
+            } => {
                 let second = timed.time_us.div_euclid(SECOND_US);
-                *self.retries.entry(group.clone()).or_default().entry(second).or_default() += u64::from(*records);
+                *self
+                    .retries
+                    .entry(group.clone())
+                    .or_default()
+                    .entry(second)
+                    .or_default() += u64::from(*records);
             }
             Event::LostRecords(lost) => self.lost.push((**lost).clone()),
             Event::AuditEnded(ended) => self.ended = Some((**ended).clone()),
@@ -77,11 +110,19 @@ impl Audit {
         for counts in self.groups.values() {
             totals.add(counts);
         }
-        let read = || self.partitions.values().filter(|partition| partition.unread.is_none());
+        let read = || {
+            self.partitions
+                .values()
+                .filter(|partition| partition.unread.is_none())
+        };
         let sum = |of: fn(&AuditPartition) -> u64| read().map(of).sum();
         let unread = |partition: &AuditPartition| {
             let why = partition.unread.clone()?;
-            Some(UnreadFinding { topic: partition.topic.to_string(), partition: partition.partition.0, why })
+            Some(UnreadFinding {
+                topic: partition.topic.to_string(),
+                partition: partition.partition.0,
+                why,
+            })
         };
         Some(AuditFinding {
             took_ms: ended.took_us / 1_000,
@@ -96,7 +137,14 @@ impl Audit {
             outcomes: ended.outcomes,
             refused: ended.refused,
             totals,
-            groups: self.groups.iter().map(|(name, counts)| AuditedGroup { name: name.clone(), counts: *counts }).collect(),
+            groups: self
+                .groups
+                .iter()
+                .map(|(name, counts)| AuditedGroup {
+                    name: name.clone(),
+                    counts: *counts,
+                })
+                .collect(),
             unidentified: ended.unidentified.clone(),
             unread: self.partitions.values().filter_map(unread).collect(),
             lost: self.elections.explain(&self.lost, steps),
@@ -104,17 +152,33 @@ impl Audit {
         })
     }
 
-    /// The indeterminate records of a group that no log ever had. Where records were deleted or compacted, absence does not prove that.
-    pub(crate) fn never_written(&self, group: &str, deleted_topics: &BTreeMap<TopicName, u32>) -> u64 {
+    /// The indeterminate records of a group that no log ever had. Where records were deleted or
+    /// compacted, absence does not prove that.
+    pub(crate) fn never_written(
+        &self,
+        group: &str,
+        deleted_topics: &BTreeMap<TopicName, u32>,
+    ) -> u64 {
         let has_removals = |partition: &TopicPartition| {
             deleted_topics.contains_key(&partition.topic)
-                || self.partitions.get(partition).is_some_and(|log| log.log_start_offset > 0 || log.missing_offsets > 0)
+                || self
+                    .partitions
+                    .get(partition)
+                    .is_some_and(|log| log.log_start_offset > 0 || log.missing_offsets > 0)
         };
-        self.absent.get(group).into_iter().flatten().filter(|(partition, _)| !has_removals(partition)).map(|(_, count)| count).sum()
+        self.absent
+            .get(group)
+            .into_iter()
+            .flatten()
+            .filter(|(partition, _)| !has_removals(partition))
+            .map(|(_, count)| count)
+            .sum()
     }
 
     pub(crate) fn is_unidentified(&self, group: &str) -> bool {
-        self.ended.as_ref().is_some_and(|ended| ended.unidentified.iter().any(|name| name == group))
+        self.ended
+            .as_ref()
+            .is_some_and(|ended| ended.unidentified.iter().any(|name| name == group))
     }
 
     pub(crate) fn skipped(&self) -> Option<&str> {

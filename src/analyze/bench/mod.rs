@@ -72,11 +72,19 @@ pub(crate) struct Variation {
 }
 
 impl Variation {
-    pub(crate) const PLAN: Self =
-        Self { purpose: Purpose::Plan, rate: None, changes: Vec::new(), measurement: None, names_limit: false, pause: Duration::ZERO };
+    pub(crate) const PLAN: Self = Self {
+        purpose: Purpose::Plan,
+        rate: None,
+        changes: Vec::new(),
+        measurement: None,
+        names_limit: false,
+        pause: Duration::ZERO,
+    };
 
     pub(crate) fn describe(&self) -> String {
-        let rate = self.rate.map_or("maximum rate".to_owned(), |rate| format!("{} records/s", grouped(rate)));
+        let rate = self.rate.map_or("maximum rate".to_owned(), |rate| {
+            format!("{} records/s", grouped(rate))
+        });
         match self.purpose {
             Purpose::Plan => "the plan".to_owned(),
             Purpose::Level(percent) => format!("{rate} ({percent} %)"),
@@ -101,7 +109,9 @@ impl<'a> Assignment<'a> {
     }
 
     fn table(&self) -> &'a str {
-        self.path.split_once('.').map_or(self.path, |(table, _)| table)
+        self.path
+            .split_once('.')
+            .map_or(self.path, |(table, _)| table)
     }
 
     /// The Kafka property that it sets.
@@ -141,7 +151,8 @@ pub(crate) struct BenchRun {
     /// The errors of its clients, if any had failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) errors: Option<String>,
-    /// Other client settings would not remove its problem: the disks filled up, a broker failed, or records were damaged.
+    /// Other client settings would not remove its problem: the disks filled up, a broker failed, or
+    /// records were damaged.
     #[serde(skip)]
     pub(crate) is_problem_of_cluster: bool,
     /// The generator sent late, which adds to the latency.
@@ -163,42 +174,86 @@ pub(crate) struct CatchUp {
 
 impl CatchUp {
     fn of(steps: &[StepFinding], test: &LoadTest) -> Option<Self> {
-        let [stop, start, wait] = ["stop", "start", "wait"].map(|action| steps.iter().rfind(|step| step.action == action));
-        let started_ms = start.filter(|start| start.observed_ms.is_some())?.requested_ms;
+        let [stop, start, wait] = ["stop", "start", "wait"]
+            .map(|action| steps.iter().rfind(|step| step.action == action));
+        let started_ms = start
+            .filter(|start| start.observed_ms.is_some())?
+            .requested_ms;
         let ended_ms = wait?.observed_ms;
-        let during =
-            test.curves.timeline.iter().filter(|point| (started_ms..ended_ms.unwrap_or(i64::MAX)).contains(&(1_000 * point.second)));
+        let during = test.curves.timeline.iter().filter(|point| {
+            (started_ms..ended_ms.unwrap_or(i64::MAX)).contains(&(1_000 * point.second))
+        });
         let rates = Vec::from_iter(during.filter_map(|point| point.written_per_second));
-        let written_per_second = (!rates.is_empty()).then(|| rates.iter().sum::<f64>() / rates.len() as f64);
+        let written_per_second =
+            (!rates.is_empty()).then(|| rates.iter().sum::<f64>() / rates.len() as f64);
         let duration_ms = ended_ms.map(|ended_ms| ended_ms - started_ms);
         // The ISRs stay full if the broker has no replica.
         if duration_ms.is_some_and(|ms| ms <= 0) {
             return None;
         }
-        Some(Self { down_ms: started_ms - stop?.requested_ms, duration_ms, written_per_second })
+        Some(Self {
+            down_ms: started_ms - stop?.requested_ms,
+            duration_ms,
+            written_per_second,
+        })
     }
 }
 
 impl BenchRun {
     pub(crate) fn new(run: String, variation: Variation) -> Self {
-        Self { run: Some(run), variation, ..Self::default() }
+        Self {
+            run: Some(run),
+            variation,
+            ..Self::default()
+        }
     }
 
-    /// Adds what is known once the run has ended. Rates that it has already stay, because later runs were chosen by them.
+    /// Adds what is known once the run has ended. Rates that it has already stay, because later
+    /// runs were chosen by them.
     pub(crate) fn complete(&mut self, findings: &Findings) {
-        // Near its limit a machine is busy. The latency includes that lateness, and the rates are still exact.
+        // Near its limit a machine is busy. The latency includes that lateness, and the rates are
+        // still exact.
         let is_late = |class: Class| class == Class::GeneratorLate;
-        let texts = if findings.verdict == Verdict::Pass { &[] } else { findings.reasons.as_slice() };
+        let texts = if findings.verdict == Verdict::Pass {
+            &[]
+        } else {
+            findings.reasons.as_slice()
+        };
         // Failed records are in `errors`: they show an overload, which the search needs to see.
-        let reasons = || findings.reason_codes.iter().zip(texts).filter(|(code, _)| ![DRAIN_CUT_SHORT, RECORDS_FAILED].contains(code));
-        let is_measured = findings.load_test.is_some() || findings.backlogs.iter().any(|backlog| backlog.drained.is_some());
-        let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
-        let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
-        let lost = findings.load_test.as_ref().and_then(LoadTest::describe_lost_brokers);
-        self.problem = lost.clone().or(problem).map(|problem| findings.with_errors(problem));
+        let reasons = || {
+            findings
+                .reason_codes
+                .iter()
+                .zip(texts)
+                .filter(|(code, _)| ![DRAIN_CUT_SHORT, RECORDS_FAILED].contains(code))
+        };
+        let is_measured = findings.load_test.is_some()
+            || findings
+                .backlogs
+                .iter()
+                .any(|backlog| backlog.drained.is_some());
+        let unmeasured =
+            (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
+        let problem = reasons()
+            .find(|(code, _)| !is_late(code.class))
+            .map(|(_, reason)| reason.clone())
+            .or(unmeasured);
+        let lost = findings
+            .load_test
+            .as_ref()
+            .and_then(LoadTest::describe_lost_brokers);
+        self.problem = lost
+            .clone()
+            .or(problem)
+            .map(|problem| findings.with_errors(problem));
         self.errors = findings.errors();
-        self.is_problem_of_cluster =
-            lost.is_some() || reasons().any(|(code, _)| matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage(_)));
+        self.is_problem_of_cluster = lost.is_some()
+            || reasons().any(|(code, _)| {
+                matches!(
+                    code.class,
+                    Class::Aborted | Class::Invalid | Class::Damage(_)
+                )
+            });
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
         self.backlogs.clone_from(&findings.backlogs);
         if let Some(test) = &findings.load_test {
@@ -215,18 +270,29 @@ impl BenchRun {
 
     /// Whether its load ended before half of a maximum's time was measured.
     pub(crate) fn is_too_short(&self) -> bool {
-        let Some(Measurement::Maximum(seconds)) = self.variation.measurement else { return false };
-        self.run.is_some() && self.load_test.as_ref().is_none_or(|test| 2.0 * test.seconds < seconds as f64)
+        let Some(Measurement::Maximum(seconds)) = self.variation.measurement else {
+            return false;
+        };
+        self.run.is_some()
+            && self
+                .load_test
+                .as_ref()
+                .is_none_or(|test| 2.0 * test.seconds < seconds as f64)
     }
 
     /// `None` if the cluster refused the run, if it met errors, or if it was too short.
     fn clean_result(&self) -> Option<&LoadTest> {
-        self.load_test.as_ref().filter(|test| test.errors.is_none() && !self.is_too_short())
+        self.load_test
+            .as_ref()
+            .filter(|test| test.errors.is_none() && !self.is_too_short())
     }
 
     pub(crate) fn why_unusable(&self) -> &str {
         let errors = || self.load_test.as_ref()?.errors.as_deref();
-        self.problem.as_deref().or_else(errors).unwrap_or("too little was written and read for a result")
+        self.problem
+            .as_deref()
+            .or_else(errors)
+            .unwrap_or("too little was written and read for a result")
     }
 
     pub(crate) fn is_sustained(&self) -> Option<bool> {
@@ -250,10 +316,11 @@ pub(crate) struct Bench {
     pub(crate) tunings: Vec<Tuning>,
     /// The topic properties that the user has set. No trial changes them.
     pub(crate) topic_properties: Vec<String>,
-    /// The assignments that set `acks=1`. Empty if the producers wait for no follower, or write to an existing topic.
+    /// The assignments that set `acks=1`. Empty if the producers wait for no follower, or write to
+    /// an existing topic.
     pub(crate) leader_acks: Vec<String>,
-    /// It is an existing cluster. No trial then drops `acks=all` or a default of the brokers: such a load is faster than any that the user
-    /// asked for, and can outrun the followers.
+    /// It is an existing cluster. No trial then drops `acks=all` or a default of the brokers: such
+    /// a load is faster than any that the user asked for, and can outrun the followers.
     pub(crate) has_other_users: bool,
     /// The records of one run that fit on the brokers' disks.
     pub(crate) record_limit: Option<u64>,
@@ -278,12 +345,19 @@ pub(crate) struct Capacity<'a> {
 impl<'a> Capacity<'a> {
     /// The runs at each percentage of the sustained rate.
     pub(crate) fn levels(&self) -> impl Iterator<Item = Level<'_, 'a>> {
-        self.held.iter().flat_map(|held| &held.levels).map(|(percent, runs)| (*percent, &runs[..]))
+        self.held
+            .iter()
+            .flat_map(|held| &held.levels)
+            .map(|(percent, runs)| (*percent, &runs[..]))
     }
 
     /// The lowest and the highest of the maxima.
     pub(crate) fn maximum(&self) -> Option<[f64; 2]> {
-        let rates = || self.maxima.iter().filter_map(|test| test.records_per_second());
+        let rates = || {
+            self.maxima
+                .iter()
+                .filter_map(|test| test.records_per_second())
+        };
         Some([rates().reduce(f64::min)?, rates().reduce(f64::max)?])
     }
 
@@ -337,12 +411,15 @@ impl<'a> Results<'a> {
         self.starting.as_ref().unwrap_or(&self.cluster)
     }
 
-    /// The levels of the tuned settings, and their hold as 100 %. Empty if they have no curve of their own.
+    /// The levels of the tuned settings, and their hold as 100 %. Empty if they have no curve of
+    /// their own.
     pub(crate) fn tuned_levels(&self) -> Vec<Level<'_, 'a>> {
         match &self.cluster.held {
-            Some(held) if self.starting.is_some() && !held.levels.is_empty() => {
-                self.cluster.levels().chain([(100, &held.runs[..])]).collect()
-            }
+            Some(held) if self.starting.is_some() && !held.levels.is_empty() => self
+                .cluster
+                .levels()
+                .chain([(100, &held.runs[..])])
+                .collect(),
             _ => Vec::new(),
         }
     }
@@ -353,7 +430,9 @@ impl<'a> Results<'a> {
 
     /// Whether other clients could get more from the cluster.
     pub(crate) fn is_lower_bound(&self) -> bool {
-        let is_of_cluster = |limit: &Limit| limit.is_confirmed && !matches!(limit.kind, LimitKind::Generator | LimitKind::Batching);
+        let is_of_cluster = |limit: &Limit| {
+            limit.is_confirmed && !matches!(limit.kind, LimitKind::Generator | LimitKind::Batching)
+        };
         self.is_still_rising || !self.limit.as_ref().is_some_and(is_of_cluster)
     }
 }

@@ -22,7 +22,11 @@ const KAFKA_PROPERTIES: [&str; 2] = ["kafka", "image"];
 const VALUES_MAX: usize = 4;
 
 pub(super) fn exclusion_reason(run: &RunMetrics) -> Option<String> {
-    if run.has_sound_measurements() { run.unconfirmed.clone() } else { Some(run.verdict.word().to_owned()) }
+    if run.has_sound_measurements() {
+        run.unconfirmed.clone()
+    } else {
+        Some(run.verdict.word().to_owned())
+    }
 }
 
 pub(super) fn is_usable(run: &RunMetrics) -> bool {
@@ -32,26 +36,45 @@ pub(super) fn is_usable(run: &RunMetrics) -> bool {
 /// All warnings, in a fixed order.
 pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = alerts(variants);
-    for setting in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.unapplied) {
+    for setting in variants
+        .iter()
+        .flat_map(|variant| &variant.runs)
+        .flat_map(|run| &run.unapplied)
+    {
         let warning = setting.summary();
         if !warnings.contains(&warning) {
             warnings.push(warning);
         }
     }
-    warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
+    warnings.extend(
+        variants
+            .iter()
+            .filter(|variant| !variant.is_control)
+            .flat_map(runs),
+    );
     warnings.extend(controls(variants));
     warnings.extend(plans(variants));
-    warnings.extend(differing_properties(variants, "version of", |run| &run.versions));
-    warnings.extend(differing_properties(variants, "machine:", |run| &run.machine));
-    if variants.iter().flat_map(|variant| &variant.runs).any(|run| run.versions.contains_key(OPT_LEVEL)) {
+    warnings.extend(differing_properties(variants, "version of", |run| {
+        &run.versions
+    }));
+    warnings.extend(differing_properties(variants, "machine:", |run| {
+        &run.machine
+    }));
+    if variants
+        .iter()
+        .flat_map(|variant| &variant.runs)
+        .any(|run| run.versions.contains_key(OPT_LEVEL))
+    {
         warnings.push(UNOPTIMISED.to_owned());
     }
     warnings
 }
 
-/// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
+/// The warnings that reports show before everything else. Empty exactly if no run counted a lost,
+/// duplicated or reordered record.
 ///
-/// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
+/// The findings lack the counts of controls and excluded runs, so reports receive these alerts
+/// separately.
 pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
     let kinds = [
         ("flow.missing", "missing from a flow's output"),
@@ -61,29 +84,60 @@ pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
         ("records.duplicated", "duplicated"),
         ("records.out-of-order", "reordered"),
     ];
-    let mut alerts = Vec::from_iter(integrity(variants, "skipped", |run| Some(run.skipped as f64)));
+    let mut alerts = Vec::from_iter(integrity(variants, "skipped", |run| {
+        Some(run.skipped as f64)
+    }));
     for (metric, what) in kinds {
-        let count = |run: &RunMetrics| run.metrics.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
+        let count = |run: &RunMetrics| {
+            run.metrics
+                .iter()
+                .find(|found| found.name.metric == metric && found.name.group.is_none())?
+                .value
+        };
         alerts.extend(integrity(variants, what, count));
     }
     alerts
 }
 
-/// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
-fn integrity(variants: &[VariantRuns], what: &str, count: impl Fn(&RunMetrics) -> Option<f64>) -> Option<String> {
+/// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of
+/// them.
+fn integrity(
+    variants: &[VariantRuns],
+    what: &str,
+    count: impl Fn(&RunMetrics) -> Option<f64>,
+) -> Option<String> {
     let of_variant = |variant: &VariantRuns| {
-        let counts: Vec<f64> = variant.runs.iter().filter_map(&count).filter(|count| *count > 0.0).collect();
+        let counts: Vec<f64> = variant
+            .runs
+            .iter()
+            .filter_map(&count)
+            .filter(|count| *count > 0.0)
+            .collect();
         let total = value(Unit::Count, counts.iter().sum());
-        let runs = if variant.is_control { "controls" } else { "runs" };
-        (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", variant.name, counts.len(), variant.runs.len()))
+        let runs = if variant.is_control {
+            "controls"
+        } else {
+            "runs"
+        };
+        (!counts.is_empty()).then(|| {
+            format!(
+                "{total} in variant {} ({} of {} {runs})",
+                variant.name,
+                counts.len(),
+                variant.runs.len()
+            )
+        })
     };
     let affected: Vec<String> = variants.iter().filter_map(of_variant).collect();
     (!affected.is_empty()).then(|| format!("Records {what}: {}", affected.join("; ")))
 }
 
 fn runs(variant: &VariantRuns) -> Vec<String> {
-    let count = |predicate: &dyn Fn(&RunMetrics) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
-    let with = |verdict: Verdict| count(&|run| run.verdict == verdict && !run.has_sound_measurements());
+    let count = |predicate: &dyn Fn(&RunMetrics) -> bool| {
+        variant.runs.iter().filter(|run| predicate(run)).count()
+    };
+    let with =
+        |verdict: Verdict| count(&|run| run.verdict == verdict && !run.has_sound_measurements());
     let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
     let unknown = with(Verdict::Unknown);
     let interrupted = with(Verdict::Interrupted);
@@ -102,60 +156,121 @@ fn runs(variant: &VariantRuns) -> Vec<String> {
             (unconfirmed, "with an unconfirmed step"),
             (unapplied, "without the variant's value"),
         ]);
-        let names: Vec<&str> = variant.runs.iter().filter(|run| !is_usable(run)).map(|run| run.name.as_str()).collect();
-        warnings.push(format!("{excluded} of {all} runs of {name} are excluded: {why} ({})", list_names(&names)));
+        let names: Vec<&str> = variant
+            .runs
+            .iter()
+            .filter(|run| !is_usable(run))
+            .map(|run| run.name.as_str())
+            .collect();
+        warnings.push(format!(
+            "{excluded} of {all} runs of {name} are excluded: {why} ({})",
+            list_names(&names)
+        ));
     }
     if failed + hanging > 0 {
         let why = list_counts(&[(failed, "FAIL"), (hanging, "HANG")]);
-        warnings.push(format!("{} of {all} runs of {name} did not pass but are included: {why}", failed + hanging));
+        warnings.push(format!(
+            "{} of {all} runs of {name} did not pass but are included: {why}",
+            failed + hanging
+        ));
     }
     warnings
 }
 
 /// `2 UNKNOWN and 1 INTERRUPTED`, omitting zero counts.
 fn list_counts(counts: &[(usize, &str)]) -> String {
-    let texts: Vec<String> = counts.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{count} {label}")).collect();
+    let texts: Vec<String> = counts
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, label)| format!("{count} {label}"))
+        .collect();
     listed(&texts)
 }
 
 fn controls(variants: &[VariantRuns]) -> Option<String> {
-    let controls: Vec<&RunMetrics> = variants.iter().filter(|variant| variant.is_control).flat_map(|variant| &variant.runs).collect();
+    let controls: Vec<&RunMetrics> = variants
+        .iter()
+        .filter(|variant| variant.is_control)
+        .flat_map(|variant| &variant.runs)
+        .collect();
     let excluded = controls.iter().filter(|run| !is_usable(run)).count();
-    (excluded > 0).then(|| format!("{excluded} of {} control runs are unusable, so drift may go undetected", controls.len()))
+    (excluded > 0).then(|| {
+        format!(
+            "{excluded} of {} control runs are unusable, so drift may go undetected",
+            controls.len()
+        )
+    })
 }
 
 fn plans(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let common: BTreeSet<Option<&str>> = used(variants).map(|(_, run)| run.common_plan_sha256.as_deref()).collect_tree();
+    let common: BTreeSet<Option<&str>> = used(variants)
+        .map(|(_, run)| run.common_plan_sha256.as_deref())
+        .collect_tree();
     if common.len() > 1 {
         warnings.push("the plans differ in more than the varied settings".to_owned());
     }
     for variant in variants {
-        let hashes: BTreeSet<&str> = variant.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect_tree();
+        let hashes: BTreeSet<&str> = variant
+            .runs
+            .iter()
+            .filter(|run| is_usable(run))
+            .map(|run| run.plan_sha256.as_str())
+            .collect_tree();
         if hashes.len() > 1 {
-            warnings.push(format!("runs of {} have {} different plans", variant.name, hashes.len()));
+            warnings.push(format!(
+                "runs of {} have {} different plans",
+                variant.name,
+                hashes.len()
+            ));
         }
     }
-    let all: BTreeSet<&str> = used(variants).map(|(_, run)| run.plan_sha256.as_str()).collect_tree();
-    if common.contains(&None) && all.len() > 1 && variants.iter().all(|variant| variant.settings.is_empty()) {
-        warnings.push("the plans differ, so any of their settings may explain a difference".to_owned());
+    let all: BTreeSet<&str> = used(variants)
+        .map(|(_, run)| run.plan_sha256.as_str())
+        .collect_tree();
+    if common.contains(&None)
+        && all.len() > 1
+        && variants.iter().all(|variant| variant.settings.is_empty())
+    {
+        warnings
+            .push("the plans differ, so any of their settings may explain a difference".to_owned());
     }
     warnings
 }
 
 /// Warns of properties that differ between runs, unless they were varied on purpose.
-fn differing_properties(variants: &[VariantRuns], what: &str, of: impl Fn(&RunMetrics) -> &BTreeMap<String, String>) -> Vec<String> {
+fn differing_properties(
+    variants: &[VariantRuns],
+    what: &str,
+    of: impl Fn(&RunMetrics) -> &BTreeMap<String, String>,
+) -> Vec<String> {
     // A key with the same value in all variants is not varied.
-    let of_kafka: BTreeSet<&(String, String)> =
-        variants.iter().flat_map(|variant| &variant.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect_tree();
-    let is_varied = of_kafka.len() > of_kafka.iter().map(|(key, _)| key).collect_tree::<BTreeSet<_>>().len();
-    let names: BTreeSet<&str> = used(variants).flat_map(|(_, run)| of(run).keys()).map(String::as_str).collect_tree();
+    let of_kafka: BTreeSet<&(String, String)> = variants
+        .iter()
+        .flat_map(|variant| &variant.settings)
+        .filter(|(key, _)| key.starts_with(KAFKA_KEY))
+        .collect_tree();
+    let is_varied = of_kafka.len()
+        > of_kafka
+            .iter()
+            .map(|(key, _)| key)
+            .collect_tree::<BTreeSet<_>>()
+            .len();
+    let names: BTreeSet<&str> = used(variants)
+        .flat_map(|(_, run)| of(run).keys())
+        .map(String::as_str)
+        .collect_tree();
     let mut warnings = Vec::new();
-    for name in names.into_iter().filter(|name| !(is_varied && KAFKA_PROPERTIES.contains(name))) {
+    for name in names
+        .into_iter()
+        .filter(|name| !(is_varied && KAFKA_PROPERTIES.contains(name)))
+    {
         let mut values: Vec<(&str, Vec<&str>)> = Vec::new();
         for (variant, run) in used(variants) {
             // A missing value is not a difference: only runs that use an engine report its version.
-            let Some(value) = of(run).get(name).map(String::as_str) else { continue };
+            let Some(value) = of(run).get(name).map(String::as_str) else {
+                continue;
+            };
             match values.iter_mut().find(|(known, _)| *known == value) {
                 Some((_, names)) if names.contains(&variant) => {}
                 Some((_, names)) => names.push(variant),
@@ -163,15 +278,21 @@ fn differing_properties(variants: &[VariantRuns], what: &str, of: impl Fn(&RunMe
             }
         }
         if values.len() > 1 {
-            warnings.push(format!("runs differ in {what} {name}: {}", list_values(&values)));
+            warnings.push(format!(
+                "runs differ in {what} {name}: {}",
+                list_values(&values)
+            ));
         }
     }
     warnings
 }
 
 fn list_values(values: &[(&str, Vec<&str>)]) -> String {
-    let mut texts: Vec<String> =
-        values.iter().take(VALUES_MAX).map(|(value, variants)| format!("{value} ({})", variants.join(", "))).collect();
+    let mut texts: Vec<String> = values
+        .iter()
+        .take(VALUES_MAX)
+        .map(|(value, variants)| format!("{value} ({})", variants.join(", ")))
+        .collect();
     if values.len() > VALUES_MAX {
         texts.push(format!("and {} more", values.len() - VALUES_MAX));
     }
@@ -180,5 +301,13 @@ fn list_values(values: &[(&str, Vec<&str>)]) -> String {
 
 /// The usable runs, each with its variant's name.
 fn used(variants: &[VariantRuns]) -> impl Iterator<Item = (&str, &RunMetrics)> {
-    variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant.name.as_str(), run))).filter(|(_, run)| is_usable(run))
+    variants
+        .iter()
+        .flat_map(|variant| {
+            variant
+                .runs
+                .iter()
+                .map(move |run| (variant.name.as_str(), run))
+        })
+        .filter(|(_, run)| is_usable(run))
 }

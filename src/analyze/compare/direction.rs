@@ -5,8 +5,17 @@ use crate::model::{Direction, MetricId, RequestMeasure, RequestSource};
 
 /// `None` if neither direction is better, or if this version does not know the metric.
 pub(crate) fn is_cost(metric: &str, change: f64) -> Option<bool> {
-    let measured_rate = MetricId::Requests(RequestSource::Producers, RequestMeasure::PerSecondPer1000Clients);
-    let direction = if metric == LONG_RUN_RATE { measured_rate } else { MetricId::find(metric)? }.info().direction;
+    let measured_rate = MetricId::Requests(
+        RequestSource::Producers,
+        RequestMeasure::PerSecondPer1000Clients,
+    );
+    let direction = if metric == LONG_RUN_RATE {
+        measured_rate
+    } else {
+        MetricId::find(metric)?
+    }
+    .info()
+    .direction;
     (direction != Direction::AsPlanned).then(|| direction.worse_by(change) > 0.0)
 }
 
@@ -27,7 +36,11 @@ mod tests {
             ("group.transactions.committed", None),
             ("a-metric-of-a-later-version", None),
         ] {
-            assert_eq!([is_cost(metric, 1.0), is_cost(metric, -1.0)], [is_rise_a_cost, is_rise_a_cost.map(|cost| !cost)], "{metric}");
+            assert_eq!(
+                [is_cost(metric, 1.0), is_cost(metric, -1.0)],
+                [is_rise_a_cost, is_rise_a_cost.map(|cost| !cost)],
+                "{metric}"
+            );
         }
     }
 }

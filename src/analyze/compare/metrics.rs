@@ -3,9 +3,15 @@
 use std::collections::BTreeMap;
 
 use crate::analyze::compare::duplicates::{DistinctMetric, distinct};
-use crate::analyze::compare::multiplicity::{adjusted, combinations, is_testable, power_penalty, runs_min, weights};
-use crate::analyze::compare::permutation::{MetricSample, SECONDARY_WEIGHT, p_values, permutations_max};
-use crate::analyze::compare::results::{Basis, DifferenceFinding, Judgement, MetricFinding, Permutations};
+use crate::analyze::compare::multiplicity::{
+    adjusted, combinations, is_testable, power_penalty, runs_min, weights,
+};
+use crate::analyze::compare::permutation::{
+    MetricSample, SECONDARY_WEIGHT, p_values, permutations_max,
+};
+use crate::analyze::compare::results::{
+    Basis, DifferenceFinding, Judgement, MetricFinding, Permutations,
+};
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics};
 use crate::analyze::compare::sample::{Sample, float, mean, summary_statistics, variance_floor};
 use crate::analyze::compare::welch::Welch;
@@ -21,7 +27,15 @@ pub(super) struct UsableVariant<'a> {
 
 impl UsableVariant<'_> {
     pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
-        self.runs.iter().map(|run| run.metrics.iter().find(|metric| metric.name == *name)?.value).collect()
+        self.runs
+            .iter()
+            .map(|run| {
+                run.metrics
+                    .iter()
+                    .find(|metric| metric.name == *name)?
+                    .value
+            })
+            .collect()
     }
 
     pub(super) fn known_values(&self, name: &MetricName) -> Vec<f64> {
@@ -30,7 +44,11 @@ impl UsableVariant<'_> {
 
     /// The known values, each with the position of its run.
     pub(super) fn in_sequence(&self, name: &MetricName) -> Vec<(u32, f64)> {
-        self.runs.iter().zip(self.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
+        self.runs
+            .iter()
+            .zip(self.values(name))
+            .filter_map(|(run, value)| Some((run.order, value?)))
+            .collect()
     }
 }
 
@@ -50,12 +68,26 @@ pub(super) struct TestResults {
     pub(super) permutations: Option<Permutations>,
 }
 
-pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Options) -> TestResults {
+pub(super) fn metrics(
+    variants: &[UsableVariant<'_>],
+    basis: Basis,
+    options: Options,
+) -> TestResults {
     let names = names(variants);
-    // With single runs, equal values do not imply equal per-second series, so metrics are not merged.
-    let distinct_metrics =
-        if basis == Basis::Runs { distinct(variants, names) } else { names.into_iter().map(DistinctMetric::without_aliases).collect() };
-    let mut metrics: Vec<MetricFinding> = distinct_metrics.into_iter().map(|merged| summarise(variants, merged)).collect();
+    // With single runs, equal values do not imply equal per-second series, so metrics are not
+    // merged.
+    let distinct_metrics = if basis == Basis::Runs {
+        distinct(variants, names)
+    } else {
+        names
+            .into_iter()
+            .map(DistinctMetric::without_aliases)
+            .collect()
+    };
+    let mut metrics: Vec<MetricFinding> = distinct_metrics
+        .into_iter()
+        .map(|merged| summarise(variants, merged))
+        .collect();
     let mut tests = Vec::new();
     for (at, metric) in metrics.iter_mut().enumerate() {
         for (pair, variant) in variants.iter().enumerate().skip(1) {
@@ -65,32 +97,58 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
             };
             let (difference, welch) = unadjusted(variant.name, basis, metric, pair, welch);
             metric.differences.push(difference);
-            tests.extend(welch.map(|welch| Test { metric: at, pair: pair - 1, welch, is_main: metric.is_main }));
+            tests.extend(welch.map(|welch| Test {
+                metric: at,
+                pair: pair - 1,
+                welch,
+                is_main: metric.is_main,
+            }));
         }
     }
     let main = tests.iter().filter(|test| test.is_main).count();
     let [of_main, of_others] = weights(main, tests.len() - main);
     let weight = |test: &Test| if test.is_main { of_main } else { of_others };
-    let p = adjusted(&tests.iter().map(|test| (test.welch.p(), weight(test))).collect::<Vec<_>>());
+    let p = adjusted(
+        &tests
+            .iter()
+            .map(|test| (test.welch.p(), weight(test)))
+            .collect::<Vec<_>>(),
+    );
     for (test, p) in tests.iter().zip(p) {
         difference_of(&mut metrics, test).p_adjusted = Some(p);
     }
-    let permutations = if basis == Basis::Runs { permutation_test(variants, &mut metrics, &tests, options) } else { None };
+    let permutations = if basis == Basis::Runs {
+        permutation_test(variants, &mut metrics, &tests, options)
+    } else {
+        None
+    };
     let all: f64 = tests.iter().map(weight).sum();
     for test in &tests {
         let sizes = [0, test.pair + 1].map(|variant| metrics[test.metric].variants[variant].runs);
-        let cost = if basis == Basis::Runs { power_penalty(sizes, variants.len() - 1) } else { 1.0 };
+        let cost = if basis == Basis::Runs {
+            power_penalty(sizes, variants.len() - 1)
+        } else {
+            1.0
+        };
         let smallest_detectable = cost * test.welch.detectable(SIGNIFICANCE * weight(test) / all);
         let difference = difference_of(&mut metrics, test);
         difference.judgement = judge(difference, smallest_detectable);
     }
-    TestResults { metrics, tests: tests.len(), permutations }
+    TestResults {
+        metrics,
+        tests: tests.len(),
+        permutations,
+    }
 }
 
 /// The metrics of all runs: main metrics first, then in order of first appearance.
 fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
     let mut seen = BTreeMap::new();
-    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics) {
+    for metric in variants
+        .iter()
+        .flat_map(|variant| &variant.runs)
+        .flat_map(|run| &run.metrics)
+    {
         let next = seen.len();
         seen.entry(&metric.name).or_insert((next, metric));
     }
@@ -99,7 +157,13 @@ fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
     metrics.into_iter().map(|(_, metric)| metric).collect()
 }
 
-fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: also }: DistinctMetric<'_>) -> MetricFinding {
+fn summarise(
+    variants: &[UsableVariant<'_>],
+    DistinctMetric {
+        metric,
+        aliases: also,
+    }: DistinctMetric<'_>,
+) -> MetricFinding {
     let of_variant = |variant: &UsableVariant<'_>| {
         let known = variant.known_values(&metric.name);
         let unknown = variant.runs.len() - known.len();
@@ -120,61 +184,120 @@ fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: a
 /// A test, or the reason why none is possible.
 type TestOutcome = Result<Welch, Judgement>;
 
-fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding, pairs: usize) -> TestOutcome {
+fn of_runs(
+    first: &UsableVariant<'_>,
+    second: &UsableVariant<'_>,
+    metric: &MetricFinding,
+    pairs: usize,
+) -> TestOutcome {
     let [from, to] = [first, second].map(|variant| variant.in_sequence(&metric.name));
-    let [of_first, of_second] = [&from, &to].map(|values| values.iter().map(|(_, value)| *value).collect::<Vec<f64>>());
-    let samples = [Sample::of(&of_first, metric.unit), Sample::of(&of_second, metric.unit)];
-    let [Some(one), Some(other)] = samples else { return Err(Judgement::NotMeasured) };
-    if let Some(few) = known_in_few([(from.len(), first.runs.len()), (to.len(), second.runs.len())]) {
+    let [of_first, of_second] =
+        [&from, &to].map(|values| values.iter().map(|(_, value)| *value).collect::<Vec<f64>>());
+    let samples = [
+        Sample::of(&of_first, metric.unit),
+        Sample::of(&of_second, metric.unit),
+    ];
+    let [Some(one), Some(other)] = samples else {
+        return Err(Judgement::NotMeasured);
+    };
+    if let Some(few) = known_in_few([
+        (from.len(), first.runs.len()),
+        (to.len(), second.runs.len()),
+    ]) {
         return Err(few);
     }
     let is_known_in_all = from.len() == first.runs.len() && to.len() == second.runs.len();
-    if is_known_in_all && of_second.iter().chain(&of_first).all(|value| value.total_cmp(&of_first[0]).is_eq()) {
+    if is_known_in_all
+        && of_second
+            .iter()
+            .chain(&of_first)
+            .all(|value| value.total_cmp(&of_first[0]).is_eq())
+    {
         return Err(Judgement::SameInEveryRun);
     }
     if !is_testable([from.len(), to.len()], pairs) {
-        return Err(Judgement::TooFewRuns { needed: runs_min(pairs), is_apart: are_disjoint(&of_first, &of_second) });
+        return Err(Judgement::TooFewRuns {
+            needed: runs_min(pairs),
+            is_apart: are_disjoint(&of_first, &of_second),
+        });
     }
-    let mut observations: Vec<(u32, usize, f64)> = from.iter().map(|(order, value)| (*order, 0, *value)).collect();
+    let mut observations: Vec<(u32, usize, f64)> = from
+        .iter()
+        .map(|(order, value)| (*order, 0, *value))
+        .collect();
     observations.extend(to.iter().map(|(order, value)| (*order, 1, *value)));
     observations.order_by_key(|(order, ..)| *order);
-    let observations: Vec<(usize, f64)> = observations.into_iter().map(|(_, variant, value)| (variant, value)).collect();
+    let observations: Vec<(usize, f64)> = observations
+        .into_iter()
+        .map(|(_, variant, value)| (variant, value))
+        .collect();
     Ok(Welch::of_runs([one, other], &observations))
 }
 
-/// Rejects the test if a variant has the metric in fewer than half of its runs. Takes (known, total) counts and reports the worse one.
+/// Rejects the test if a variant has the metric in fewer than half of its runs. Takes (known,
+/// total) counts and reports the worse one.
 fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
     let few = variants.into_iter().filter(|(known, of)| 2 * known < *of);
-    let worst = few.min_by(|(known, of), (other_known, other_of)| (known * other_of).cmp(&(other_known * of)));
+    let worst = few
+        .min_by(|(known, of), (other_known, other_of)| (known * other_of).cmp(&(other_known * of)));
     worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
 }
 
 /// Whether the two ranges of values do not overlap.
 fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
-    let ends = |values: &[f64]| values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| (min.min(*v), max.max(*v)));
+    let ends = |values: &[f64]| {
+        values
+            .iter()
+            .fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| {
+                (min.min(*v), max.max(*v))
+            })
+    };
     let (one_min, one_max) = ends(one);
     let (other_min, other_max) = ends(other);
     one_max < other_min || other_max < one_min
 }
 
-fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding) -> TestOutcome {
-    if [first, second].iter().any(|variant| variant.known_values(&metric.name).is_empty()) {
+fn of_seconds(
+    first: &UsableVariant<'_>,
+    second: &UsableVariant<'_>,
+    metric: &MetricFinding,
+) -> TestOutcome {
+    if [first, second]
+        .iter()
+        .any(|variant| variant.known_values(&metric.name).is_empty())
+    {
         return Err(Judgement::NotMeasured);
     }
-    let series =
-        |variant: &UsableVariant<'_>| variant.runs.iter().flat_map(|run| &run.series).find(|series| series.name == metric.name).cloned();
-    let welch = series(first).zip(series(second)).and_then(|(first, second)| seconds::welch(&first, &second));
+    let series = |variant: &UsableVariant<'_>| {
+        variant
+            .runs
+            .iter()
+            .flat_map(|run| &run.series)
+            .find(|series| series.name == metric.name)
+            .cloned()
+    };
+    let welch = series(first)
+        .zip(series(second))
+        .and_then(|(first, second)| seconds::welch(&first, &second));
     welch.ok_or(Judgement::OneRunEach)
 }
 
 /// A difference before the multiple-comparison correction.
-fn unadjusted(variant: &str, basis: Basis, metric: &MetricFinding, pair: usize, tested: TestOutcome) -> (DifferenceFinding, Option<Welch>) {
+fn unadjusted(
+    variant: &str,
+    basis: Basis,
+    metric: &MetricFinding,
+    pair: usize,
+    tested: TestOutcome,
+) -> (DifferenceFinding, Option<Welch>) {
     let means = metric.variants[0].mean.zip(metric.variants[pair].mean);
     let welch = tested.ok();
     let finding = DifferenceFinding {
         variant: variant.to_owned(),
         basis,
-        difference: welch.map(|welch| welch.difference).or_else(|| means.map(|(from, to)| to - from)),
+        difference: welch
+            .map(|welch| welch.difference)
+            .or_else(|| means.map(|(from, to)| to - from)),
         interval: welch.and_then(|welch| welch.interval()),
         p: welch.map(|welch| welch.p()),
         p_adjusted: None,
@@ -199,21 +322,35 @@ fn permutation_test(
     let mut largest: Option<Permutations> = None;
     for pair in 0..pairs {
         let of_pair: Vec<&Test> = tests.iter().filter(|test| test.pair == pair).collect();
-        let is_found = |test: &&Test| metrics[test.metric].differences[pair].p_adjusted.is_some_and(|p| p <= SIGNIFICANCE);
+        let is_found = |test: &&Test| {
+            metrics[test.metric].differences[pair]
+                .p_adjusted
+                .is_some_and(|p| p <= SIGNIFICANCE)
+        };
         if !of_pair.iter().any(is_found) {
             continue;
         }
-        let samples: Vec<MetricSample> =
-            of_pair.iter().map(|test| metric_sample(&variants[0], &variants[pair + 1], &metrics[test.metric])).collect();
+        let samples: Vec<MetricSample> = of_pair
+            .iter()
+            .map(|test| metric_sample(&variants[0], &variants[pair + 1], &metrics[test.metric]))
+            .collect();
         let first = variants[0].runs.len();
         let second = variants[pair + 1].runs.len();
-        let result = p_values(&samples, first, first + second, permutations_max(options.permutations, pairs), options.seed);
+        let result = p_values(
+            &samples,
+            first,
+            first + second,
+            permutations_max(options.permutations, pairs),
+            options.seed,
+        );
         let permutations = Permutations {
             ways: combinations(first, second),
             evaluated: result.permutations,
             p_min: (float(pairs) / result.permutations).min(1.0),
         };
-        largest = largest.filter(|largest| largest.ways >= permutations.ways).or(Some(permutations));
+        largest = largest
+            .filter(|largest| largest.ways >= permutations.ways)
+            .or(Some(permutations));
         for (test, p) in of_pair.into_iter().zip(result.p) {
             // Pairs are permuted separately, so apply a Bonferroni correction over the pairs.
             difference_of(metrics, test).p_permutation = Some((p * float(pairs)).min(1.0));
@@ -222,21 +359,37 @@ fn permutation_test(
     largest
 }
 
-fn metric_sample(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding) -> MetricSample {
+fn metric_sample(
+    first: &UsableVariant<'_>,
+    second: &UsableVariant<'_>,
+    metric: &MetricFinding,
+) -> MetricSample {
     let mut values = first.values(&metric.name);
     values.extend(second.values(&metric.name));
     let known: Vec<f64> = values.iter().flatten().copied().collect();
     let floor = variance_floor(metric.unit, mean(&known).unwrap_or(0.0));
-    MetricSample::new(&values, floor, if metric.is_main { 1.0 } else { SECONDARY_WEIGHT })
+    MetricSample::new(
+        &values,
+        floor,
+        if metric.is_main {
+            1.0
+        } else {
+            SECONDARY_WEIGHT
+        },
+    )
 }
 
-/// Both the t-test and the permutation test must be significant. A comparison of seconds has only the t-test.
+/// Both the t-test and the permutation test must be significant. A comparison of seconds has only
+/// the t-test.
 fn judge(difference: &DifferenceFinding, smallest_detectable: f64) -> Judgement {
     let is_significant = |p: Option<f64>| p.is_some_and(|p| p <= SIGNIFICANCE);
-    let by_permutation = difference.basis == Basis::Seconds || is_significant(difference.p_permutation);
+    let by_permutation =
+        difference.basis == Basis::Seconds || is_significant(difference.p_permutation);
     if is_significant(difference.p_adjusted) && by_permutation {
         Judgement::Difference
     } else {
-        Judgement::NoDifferenceShown { smallest_detectable }
+        Judgement::NoDifferenceShown {
+            smallest_detectable,
+        }
     }
 }

@@ -1,22 +1,29 @@
 //! Tests whether runs with different settings differ significantly.
 //!
-//! Pure: takes runs as values ([`model`]) and returns [`findings`]. The caller starts or loads the runs, and `report` renders the results.
+//! Pure: takes runs as values ([`model`]) and returns [`findings`]. The caller starts or loads the
+//! runs, and `report` renders the results.
 //!
 //! The method (see also docs/reference/compare.md):
 //!
-//! * **A run is one observation.** Records within a run share one cluster and one moment, so the noise is the variation between runs.
-//!   Variant means are compared by Welch's t-test (`welch`), which does not assume equal variances.
-//! * **Order matters.** Consecutive runs are correlated. The variance is inflated according to the lag-1 correlation of the residuals
-//!   (`order`): not at all if variants alternate, and strongly if all runs of one variant came first.
-//! * **The variance has a floor** (`sample`). Identical values are known only to the resolution of the measurement.
-//! * **No distribution is assumed.** If outages last either 9 s or 13 s, all runs of a variant may agree by chance, and t would be extreme.
-//!   Each difference must therefore also pass a permutation test (`permutation`). This is why few runs cannot be significant: with n each,
-//!   two of the C(2n, n) permutations are as extreme as the observed one.
-//! * **Multiple comparisons are corrected**: by Holm's procedure for the t-tests (`multiplicity`), and by the maximum t over all metrics
-//!   for the permutation test. Both must be significant at 1 %, so at most 1 in 100 comparisons of equal settings reports any difference.
+//! * **A run is one observation.** Records within a run share one cluster and one moment, so the
+//!   noise is the variation between runs. Variant means are compared by Welch's t-test (`welch`),
+//!   which does not assume equal variances.
+//! * **Order matters.** Consecutive runs are correlated. The variance is inflated according to the
+//!   lag-1 correlation of the residuals (`order`): not at all if variants alternate, and strongly
+//!   if all runs of one variant came first.
+//! * **The variance has a floor** (`sample`). Identical values are known only to the resolution of
+//!   the measurement.
+//! * **No distribution is assumed.** If outages last either 9 s or 13 s, all runs of a variant may
+//!   agree by chance, and t would be extreme. Each difference must therefore also pass a
+//!   permutation test (`permutation`). This is why few runs cannot be significant: with n each, two
+//!   of the C(2n, n) permutations are as extreme as the observed one.
+//! * **Multiple comparisons are corrected**: by Holm's procedure for the t-tests (`multiplicity`),
+//!   and by the maximum t over all metrics for the permutation test. Both must be significant at 1
+//!   %, so at most 1 in 100 comparisons of equal settings reports any difference.
 //! * **Identical metrics are tested once** (`duplicates`).
-//! * **Not significant does not mean equal.** Each such result states the difference that would be detected with 95 % power (`student`),
-//!   with a margin for needing both tests to agree (`multiplicity`).
+//! * **Not significant does not mean equal.** Each such result states the difference that would be
+//!   detected with 95 % power (`student`), with a margin for needing both tests to agree
+//!   (`multiplicity`).
 
 mod autocorrelation;
 mod checks;
@@ -45,7 +52,8 @@ use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::multiplicity::power_penalty;
 pub(crate) use crate::analyze::compare::multiplicity::{is_testable, runs_min};
 use crate::analyze::compare::results::{
-    Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding, VariantFinding, VariantLatency,
+    Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding,
+    VariantFinding, VariantLatency,
 };
 use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetrics, VariantRuns};
 use crate::analyze::compare::sample::{float, median};
@@ -54,7 +62,8 @@ use crate::ordering::Order;
 /// The probability that a comparison reports any difference when there is none.
 pub(crate) const SIGNIFICANCE: f64 = 0.01;
 
-/// If drift would inflate a difference's variance by more than this factor, the variants do not count as interleaved.
+/// If drift would inflate a difference's variance by more than this factor, the variants do not
+/// count as interleaved.
 const EXPOSURE_MAX: f64 = 1.2;
 
 /// The most runs per variant that are ever suggested.
@@ -65,20 +74,27 @@ const RUNS_MAX: usize = 1_000;
 pub(crate) struct Options {
     /// Seeds the random permutations. The same seed gives the same findings.
     pub(crate) seed: u64,
-    /// The most permutations evaluated per pair of variants; beyond it, a random sample is used. The limit is raised if there are many
-    /// pairs.
+    /// The most permutations evaluated per pair of variants; beyond it, a random sample is used.
+    /// The limit is raised if there are many pairs.
     pub(crate) permutations: u32,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { seed: 1, permutations: 4_999 }
+        Self {
+            seed: 1,
+            permutations: 4_999,
+        }
     }
 }
 
-/// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
+/// Compares each variant with the first. Without variants or usable runs, it finds nothing and does
+/// not fail.
 pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings {
-    let mut controls = UsableVariant { name: "", runs: Vec::new() };
+    let mut controls = UsableVariant {
+        name: "",
+        runs: Vec::new(),
+    };
     let mut used = Vec::new();
     for variant in variants {
         let mut runs: Vec<&RunMetrics> = variant.runs.iter().filter(|run| is_usable(run)).collect();
@@ -86,19 +102,42 @@ pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonF
         if variant.is_control {
             controls.runs.extend(runs);
         } else {
-            used.push(UsableVariant { name: &variant.name, runs });
+            used.push(UsableVariant {
+                name: &variant.name,
+                runs,
+            });
         }
     }
-    let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
-    let metrics::TestResults { mut metrics, tests, permutations } = metrics::metrics(&used, basis, options);
-    let findings: Vec<VariantFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
+    let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) {
+        Basis::Seconds
+    } else {
+        Basis::Runs
+    };
+    let metrics::TestResults {
+        mut metrics,
+        tests,
+        permutations,
+    } = metrics::metrics(&used, basis, options);
+    let findings: Vec<VariantFinding> = variants
+        .iter()
+        .filter(|variant| !variant.is_control)
+        .zip(&used)
+        .map(variant_finding)
+        .collect();
     let drift = drift::drift(&used, &controls, &mut metrics);
     let is_interleaved = is_interleaved(&used);
     let mut warnings = checks::warnings(variants);
     if !is_interleaved && basis == Basis::Runs {
-        warnings.push("the variants were not interleaved, so drift of the machine can look like a difference".to_owned());
+        warnings.push(
+            "the variants were not interleaved, so drift of the machine can look like a difference"
+                .to_owned(),
+        );
     }
-    warnings.extend(drift.iter().map(|drift| text::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)));
+    warnings.extend(
+        drift
+            .iter()
+            .map(|drift| text::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)),
+    );
     let mut found = ComparisonFindings {
         summary: Vec::new(),
         warnings,
@@ -117,10 +156,11 @@ pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonF
     found
 }
 
-/// The runs per variant needed to detect a difference of two standard deviations with 95 % power, given `tests` equally weighted tests over
-/// `pairs` pairs of variants.
+/// The runs per variant needed to detect a difference of two standard deviations with 95 % power,
+/// given `tests` equally weighted tests over `pairs` pairs of variants.
 pub(crate) fn runs_needed(tests: f64, pairs: usize) -> usize {
-    let finds = |runs: &usize| is_testable([*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
+    let finds =
+        |runs: &usize| is_testable([*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
     (2..RUNS_MAX).find(finds).unwrap_or(RUNS_MAX)
 }
 
@@ -133,11 +173,21 @@ fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
 /// The suggested runs per variant, counting the tests that were run or would be with more runs.
 fn suggested_runs(basis: Basis, metrics: &[MetricFinding]) -> Option<usize> {
     let is_tested = |difference: &&DifferenceFinding| {
-        matches!(difference.judgement, Judgement::Difference | Judgement::NoDifferenceShown { .. } | Judgement::TooFewRuns { .. })
+        matches!(
+            difference.judgement,
+            Judgement::Difference
+                | Judgement::NoDifferenceShown { .. }
+                | Judgement::TooFewRuns { .. }
+        )
     };
     let tested = |is_main: bool| {
-        let metrics = metrics.iter().filter(move |metric| metric.is_main == is_main);
-        metrics.flat_map(|metric| &metric.differences).filter(is_tested).count()
+        let metrics = metrics
+            .iter()
+            .filter(move |metric| metric.is_main == is_main);
+        metrics
+            .flat_map(|metric| &metric.differences)
+            .filter(is_tested)
+            .count()
     };
     let main = tested(true);
     let others = tested(false);
@@ -148,15 +198,32 @@ fn suggested_runs(basis: Basis, metrics: &[MetricFinding]) -> Option<usize> {
 
 /// Whether drift would affect every variant as it affects the first.
 fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
-    let Some((first, others)) = used.split_first() else { return true };
-    others.iter().filter(|variant| !variant.runs.is_empty() && !first.runs.is_empty()).all(|variant| {
-        let weight = |of: &UsableVariant<'_>| 1.0 / float(of.runs.len());
-        let mut positions: Vec<(u32, usize, f64)> = first.runs.iter().map(|run| (run.order, 0, -weight(first))).collect();
-        positions.extend(variant.runs.iter().map(|run| (run.order, 1, weight(variant))));
-        positions.order_by_key(|(order, ..)| *order);
-        let positions: Vec<(usize, f64)> = positions.into_iter().map(|(_, variant, weight)| (variant, weight)).collect();
-        autocorrelation::exposure(&positions) <= EXPOSURE_MAX
-    })
+    let Some((first, others)) = used.split_first() else {
+        return true;
+    };
+    others
+        .iter()
+        .filter(|variant| !variant.runs.is_empty() && !first.runs.is_empty())
+        .all(|variant| {
+            let weight = |of: &UsableVariant<'_>| 1.0 / float(of.runs.len());
+            let mut positions: Vec<(u32, usize, f64)> = first
+                .runs
+                .iter()
+                .map(|run| (run.order, 0, -weight(first)))
+                .collect();
+            positions.extend(
+                variant
+                    .runs
+                    .iter()
+                    .map(|run| (run.order, 1, weight(variant))),
+            );
+            positions.order_by_key(|(order, ..)| *order);
+            let positions: Vec<(usize, f64)> = positions
+                .into_iter()
+                .map(|(_, variant, weight)| (variant, weight))
+                .collect();
+            autocorrelation::exposure(&positions) <= EXPOSURE_MAX
+        })
 }
 
 fn variant_finding((variant, used): (&VariantRuns, &UsableVariant<'_>)) -> VariantFinding {
@@ -164,7 +231,13 @@ fn variant_finding((variant, used): (&VariantRuns, &UsableVariant<'_>)) -> Varia
     for run in &variant.runs {
         *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1;
     }
-    let unused = |run: &RunMetrics| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: exclusion_reason(run)? });
+    let unused = |run: &RunMetrics| {
+        Some(LeftOutRun {
+            name: run.name.clone(),
+            verdict: run.verdict,
+            why: exclusion_reason(run)?,
+        })
+    };
     VariantFinding {
         name: variant.name.clone(),
         settings: variant.settings.clone(),
@@ -185,8 +258,10 @@ fn runs(variants: &[VariantRuns]) -> Vec<RunFinding> {
         verdict: run.verdict,
         left_out: exclusion_reason(run),
     };
-    let mut runs: Vec<RunFinding> =
-        variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| of_variant(variant, run))).collect();
+    let mut runs: Vec<RunFinding> = variants
+        .iter()
+        .flat_map(|variant| variant.runs.iter().map(move |run| of_variant(variant, run)))
+        .collect();
     runs.order_by_key(|run| run.order);
     runs
 }
@@ -198,15 +273,29 @@ fn latencies(runs: &[&RunMetrics]) -> Vec<VariantLatency> {
         by_name.entry(&latency.name).or_default().push(latency);
     }
     let point = |percentile: f64, of_runs: &[&LatencyPoints]| {
-        let at =
-            |latency: &&LatencyPoints| latency.points.iter().find(|(known, _)| known.total_cmp(&percentile).is_eq()).map(|(_, ms)| *ms);
+        let at = |latency: &&LatencyPoints| {
+            latency
+                .points
+                .iter()
+                .find(|(known, _)| known.total_cmp(&percentile).is_eq())
+                .map(|(_, ms)| *ms)
+        };
         let mut values: Vec<f64> = of_runs.iter().filter_map(at).collect();
         values.sort_by(f64::total_cmp);
-        Some([percentile, median(&values)?, *values.first()?, *values.last()?])
+        Some([
+            percentile,
+            median(&values)?,
+            *values.first()?,
+            *values.last()?,
+        ])
     };
     let of_name = |(name, of_runs): (&MetricName, Vec<&LatencyPoints>)| VariantLatency {
         name: name.clone(),
-        points: of_runs[0].points.iter().filter_map(|(percentile, _)| point(*percentile, &of_runs)).collect(),
+        points: of_runs[0]
+            .points
+            .iter()
+            .filter_map(|(percentile, _)| point(*percentile, &of_runs))
+            .collect(),
     };
     by_name.into_iter().map(of_name).collect()
 }

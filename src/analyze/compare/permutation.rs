@@ -1,8 +1,9 @@
 //! A permutation test on the runs of two variants.
 //!
-//! If a setting has no effect, every assignment of the runs to the two variants is as likely as the observed one. This assumes no
-//! distribution, so it also suits outages that last either 9 s or 13 s. All metrics are permuted together, which accounts for their
-//! dependence (Westfall and Young's step-down max-t procedure).
+//! If a setting has no effect, every assignment of the runs to the two variants is as likely as the
+//! observed one. This assumes no distribution, so it also suits outages that last either 9 s or
+//! 13 s. All metrics are permuted together, which accounts for their dependence (Westfall and
+//! Young's step-down max-t procedure).
 
 use rand::SeedableRng;
 use rand::seq::SliceRandom;
@@ -15,7 +16,8 @@ use crate::ordering::Order;
 /// Two t values that differ only by rounding count as equal.
 const TIE_FACTOR: f64 = 1.0 - 1e-9;
 
-/// The weight of a secondary metric's t. Among hundreds of them, some are extreme in every permutation and would mask the main metrics.
+/// The weight of a secondary metric's t. Among hundreds of them, some are extreme in every
+/// permutation and would mask the main metrics.
 pub(super) const SECONDARY_WEIGHT: f64 = 0.7;
 
 #[derive(Clone, Debug)]
@@ -35,35 +37,60 @@ impl MetricSample {
     pub(super) fn new(values: &[Option<f64>], floor: f64, weight: f64) -> Self {
         let known: Vec<f64> = values.iter().flatten().copied().collect();
         let mean = mean(&known).unwrap_or(0.0);
-        let values: Vec<Option<f64>> = values.iter().map(|value| value.map(|value| value - mean)).collect();
+        let values: Vec<Option<f64>> = values
+            .iter()
+            .map(|value| value.map(|value| value - mean))
+            .collect();
         let all = sums(values.iter().flatten());
-        Self { values, all, floor, weight }
+        Self {
+            values,
+            all,
+            floor,
+            weight,
+        }
     }
 
-    /// The weighted |t| if `first` were the first variant's runs. `None` if a variant would have fewer than two values.
+    /// The weighted |t| if `first` were the first variant's runs. `None` if a variant would have
+    /// fewer than two values.
     fn t(&self, first: &[usize]) -> Option<f64> {
         let one = sums(first.iter().filter_map(|run| self.values[*run].as_ref()));
-        let other = [self.all[0] - one[0], self.all[1] - one[1], self.all[2] - one[2]];
+        let other = [
+            self.all[0] - one[0],
+            self.all[1] - one[1],
+            self.all[2] - one[2],
+        ];
         if one[0] < 2.0 || other[0] < 2.0 {
             return None;
         }
-        let error = |[count, sum, squares]: [f64; 3]| ((squares - sum * sum / count) / (count - 1.0)).max(self.floor) / count;
+        let error = |[count, sum, squares]: [f64; 3]| {
+            ((squares - sum * sum / count) / (count - 1.0)).max(self.floor) / count
+        };
         let difference = one[1] / one[0] - other[1] / other[0];
-        Some(if difference == 0.0 { 0.0 } else { self.weight * difference.abs() / (error(one) + error(other)).sqrt() })
+        Some(if difference == 0.0 {
+            0.0
+        } else {
+            self.weight * difference.abs() / (error(one) + error(other)).sqrt()
+        })
     }
 }
 
 fn sums<'a>(values: impl Iterator<Item = &'a f64>) -> [f64; 3] {
-    values.fold([0.0; 3], |[count, sum, squares], value| [count + 1.0, sum + value, squares + value * value])
+    values.fold([0.0; 3], |[count, sum, squares], value| {
+        [count + 1.0, sum + value, squares + value * value]
+    })
 }
 
-/// The minimum number of permutations per pair of variants. The pairs share the significance level, so with fewer even the most extreme
-/// result could not be significant.
+/// The minimum number of permutations per pair of variants. The pairs share the significance level,
+/// so with fewer even the most extreme result could not be significant.
 const PERMUTATIONS_PER_PAIR: u32 = 500;
 
 /// How many permutations are sampled when there are too many to enumerate.
 pub(super) fn permutations_max(requested: u32, pairs: usize) -> u32 {
-    requested.max(u32::try_from(pairs).unwrap_or(u32::MAX).saturating_mul(PERMUTATIONS_PER_PAIR))
+    requested.max(
+        u32::try_from(pairs)
+            .unwrap_or(u32::MAX)
+            .saturating_mul(PERMUTATIONS_PER_PAIR),
+    )
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -73,15 +100,30 @@ pub(super) struct PermutationResult {
     pub(super) permutations: f64,
 }
 
-/// Each metric's p-value: the share of permutations in which the largest t, among metrics whose observed t is no larger, reaches its
-/// observed t. The first `first` runs belong to the first variant. Beyond `permutations_max`, a random sample of that size is used.
-pub(super) fn p_values(metrics: &[MetricSample], first: usize, runs: usize, permutations_max: u32, seed: u64) -> PermutationResult {
+/// Each metric's p-value: the share of permutations in which the largest t, among metrics whose
+/// observed t is no larger, reaches its observed t. The first `first` runs belong to the first
+/// variant. Beyond `permutations_max`, a random sample of that size is used.
+pub(super) fn p_values(
+    metrics: &[MetricSample],
+    first: usize,
+    runs: usize,
+    permutations_max: u32,
+    seed: u64,
+) -> PermutationResult {
     let mut is_first: Vec<bool> = (0..runs).map(|run| run < first).collect();
-    let observed: Vec<f64> = metrics.iter().map(|metric| metric.t(&(0..first).collect::<Vec<usize>>()).unwrap_or(0.0)).collect();
+    let observed: Vec<f64> = metrics
+        .iter()
+        .map(|metric| metric.t(&(0..first).collect::<Vec<usize>>()).unwrap_or(0.0))
+        .collect();
     let mut order: Vec<usize> = (0..metrics.len()).collect();
     order.order_by(|a, b| observed[*b].total_cmp(&observed[*a]));
-    let mut counts =
-        PermutationCounts { metrics, observed: &observed, order: &order, at_least: vec![0.0; metrics.len()], permutations: 0.0 };
+    let mut counts = PermutationCounts {
+        metrics,
+        observed: &observed,
+        order: &order,
+        at_least: vec![0.0; metrics.len()],
+        permutations: 0.0,
+    };
     if combinations(first, runs - first) <= f64::from(permutations_max) {
         // Reversed, it is the first permutation in lexicographic order.
         is_first.reverse();
@@ -98,7 +140,10 @@ pub(super) fn p_values(metrics: &[MetricSample], first: usize, runs: usize, perm
             counts.add(&is_first);
         }
     }
-    PermutationResult { permutations: counts.permutations, p: counts.adjusted_p() }
+    PermutationResult {
+        permutations: counts.permutations,
+        p: counts.adjusted_p(),
+    }
 }
 
 struct PermutationCounts<'a> {
@@ -118,7 +163,8 @@ impl PermutationCounts<'_> {
         for at in self.order.iter().rev() {
             let t = self.metrics[*at].t(&first);
             max = max.max(t.unwrap_or(0.0));
-            // A permutation that leaves a variant too few values counts against a difference in that metric.
+            // A permutation that leaves a variant too few values counts against a difference in
+            // that metric.
             if t.is_none() || max >= self.observed[*at] * TIE_FACTOR {
                 self.at_least[*at] += 1.0;
             }
@@ -137,9 +183,12 @@ impl PermutationCounts<'_> {
     }
 }
 
-/// Advances to the next permutation in lexicographic order (`false` before `true`). Returns `false` after the last one.
+/// Advances to the next permutation in lexicographic order (`false` before `true`). Returns `false`
+/// after the last one.
 fn next_permutation(is_first: &mut [bool]) -> bool {
-    let Some(at) = is_first.windows(2).rposition(|pair| !pair[0] && pair[1]) else { return false };
+    let Some(at) = is_first.windows(2).rposition(|pair| !pair[0] && pair[1]) else {
+        return false;
+    };
     is_first.swap(at, at + 1);
     // The tail is `true`s followed by `false`s, so reversing it gives the smallest tail.
     is_first[at + 2..].reverse();
@@ -169,7 +218,11 @@ mod tests {
 
     #[test]
     fn disjoint_values_are_extreme_in_only_two_permutations() {
-        let metric = MetricSample::new(&known(&[1.0, 2.0, 3.0, 4.0, 5.0, 11.0, 12.0, 13.0, 14.0, 15.0]), 0.0, 1.0);
+        let metric = MetricSample::new(
+            &known(&[1.0, 2.0, 3.0, 4.0, 5.0, 11.0, 12.0, 13.0, 14.0, 15.0]),
+            0.0,
+            1.0,
+        );
         let p = p_values(std::slice::from_ref(&metric), 5, 10, 1000, 1).p[0];
         assert!((p - 2.0 / 252.0).abs() < 1e-12, "{p}");
         let p = p_values(&[metric], 5, 10, 200, 1).p[0];
@@ -178,10 +231,21 @@ mod tests {
 
     #[test]
     fn a_noisy_second_metric_raises_the_p_value() {
-        let apart = MetricSample::new(&known(&[1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0]), 0.0, 1.0);
-        let noisy = MetricSample::new(&known(&[1.0, 6.0, 2.0, 7.0, 3.0, 8.0, 4.0, 9.0, 5.0, 10.0]), 0.0, 1.0);
+        let apart = MetricSample::new(
+            &known(&[1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0]),
+            0.0,
+            1.0,
+        );
+        let noisy = MetricSample::new(
+            &known(&[1.0, 6.0, 2.0, 7.0, 3.0, 8.0, 4.0, 9.0, 5.0, 10.0]),
+            0.0,
+            1.0,
+        );
         let both = p_values(&[noisy, apart], 5, 10, 1000, 1).p;
-        assert!((both[1] - 4.0 / 252.0).abs() < 1e-12 && both[0] > 0.05, "{both:?}");
+        assert!(
+            (both[1] - 4.0 / 252.0).abs() < 1e-12 && both[0] > 0.05,
+            "{both:?}"
+        );
     }
 
     #[test]
@@ -200,6 +264,9 @@ mod tests {
     fn a_metric_known_in_too_few_runs_is_not_significant() {
         let mut values = known(&[1.0, 2.0, 3.0, 4.0]);
         values.extend([Some(9.0), None, None, None]);
-        assert_eq!(p_values(&[MetricSample::new(&values, 0.0, 1.0)], 4, 8, 100, 1).p, [1.0]);
+        assert_eq!(
+            p_values(&[MetricSample::new(&values, 0.0, 1.0)], 4, 8, 100, 1).p,
+            [1.0]
+        );
     }
 }

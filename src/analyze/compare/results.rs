@@ -21,12 +21,13 @@ pub(crate) struct ComparisonFindings {
     pub(crate) basis: Basis,
     /// The family-wise error rate: the probability of reporting any difference when there is none.
     pub(crate) significance: f64,
-    /// The number of tests (one per metric and pair of variants) in the multiple-comparison correction.
+    /// The number of tests (one per metric and pair of variants) in the multiple-comparison
+    /// correction.
     pub(crate) tests: usize,
     /// The size of the permutation test. `None` if none was needed.
     pub(crate) deals: Option<Permutations>,
-    /// The runs per variant needed to detect a difference of two standard deviations in a main metric with 95 % power. `None` if no main
-    /// metric was compared across runs.
+    /// The runs per variant needed to detect a difference of two standard deviations in a main
+    /// metric with 95 % power. `None` if no main metric was compared across runs.
     pub(crate) runs_suggested: Option<usize>,
     /// The variants in order, baseline first, without controls.
     #[serde(rename = "cells")]
@@ -45,13 +46,25 @@ pub(crate) struct ComparisonFindings {
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
     pub(crate) fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
-        self.metrics.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
+        self.metrics.iter().find(|found| {
+            found.is_called(|name| {
+                name.metric == metric && name.window == window && name.group.is_none()
+            })
+        })
     }
 
     /// The keys that have more than one value.
     pub(crate) fn varied_keys(&self) -> Vec<&str> {
-        let settings = self.variants.first().into_iter().flat_map(|baseline| &baseline.settings);
-        let varied = settings.filter(|setting| self.variants.iter().any(|variant| !variant.settings.contains(setting)));
+        let settings = self
+            .variants
+            .first()
+            .into_iter()
+            .flat_map(|baseline| &baseline.settings);
+        let varied = settings.filter(|setting| {
+            self.variants
+                .iter()
+                .any(|variant| !variant.settings.contains(setting))
+        });
         varied.map(|(key, _)| key.as_str()).collect()
     }
 
@@ -127,7 +140,8 @@ pub(crate) struct LeftOutRun {
     pub(crate) name: String,
     /// Its verdict.
     pub(crate) verdict: Verdict,
-    /// Why it is excluded: an UNKNOWN or INTERRUPTED verdict, or a step that did not have the planned effect.
+    /// Why it is excluded: an UNKNOWN or INTERRUPTED verdict, or a step that did not have the
+    /// planned effect.
     pub(crate) why: String,
 }
 
@@ -188,7 +202,8 @@ pub(crate) struct VariantMetric {
     pub(crate) max: Option<f64>,
     /// Confidence interval of the median or mean.
     pub(crate) interval: Option<Interval>,
-    /// The fitted linear change from the variant's first run to its last, significant or not. `None` with fewer than three values.
+    /// The fitted linear change from the variant's first run to its last, significant or not.
+    /// `None` with fewer than three values.
     pub(crate) trend: Option<f64>,
     /// Values in the order of the runs.
     pub(crate) values: Vec<f64>,
@@ -233,8 +248,8 @@ pub(crate) struct DifferenceFinding {
     pub(crate) p: Option<f64>,
     /// The p-value adjusted for all tests (Holm).
     pub(crate) p_adjusted: Option<f64>,
-    /// The permutation test's p-value (Westfall and Young). `None` if the t-test found no difference for this pair, or seconds are
-    /// compared.
+    /// The permutation test's p-value (Westfall and Young). `None` if the t-test found no
+    /// difference for this pair, or seconds are compared.
     pub(crate) p_permutation: Option<f64>,
     /// The conclusion of the tests.
     pub(crate) judgement: Judgement,
@@ -264,7 +279,8 @@ pub(crate) enum Judgement {
     SameInEveryRun,
     /// One of the variants has no value.
     NotMeasured,
-    /// The metric is unknown in more than half of one variant's runs, so the known values may not be representative.
+    /// The metric is unknown in more than half of one variant's runs, so the known values may not
+    /// be representative.
     KnownInFewRuns {
         /// That variant's runs in which the metric is known.
         known: usize,

@@ -1,6 +1,8 @@
-//! The input of a comparison: runs with their metrics, grouped into variants. A variant (`VariantRuns`) is one setting and its repeated runs.
+//! The input of a comparison: runs with their metrics, grouped into variants. A variant
+//! (`VariantRuns`) is one setting and its repeated runs.
 //!
-//! Filled in by the code that starts or loads the runs, and read by [`compare`](super::compare) and the tables.
+//! Filled in by the code that starts or loads the runs, and read by [`compare`](super::compare) and
+//! the tables.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +20,8 @@ pub(crate) struct VariantRuns {
     pub(crate) name: String,
     /// The varied keys and their values, in the same order in every variant. Empty if unknown.
     pub(crate) settings: Vec<(String, String)>,
-    /// Whether these runs only repeat the first variant at the start and end to detect drift. They contribute to no variant's metrics.
+    /// Whether these runs only repeat the first variant at the start and end to detect drift. They
+    /// contribute to no variant's metrics.
     pub(crate) is_control: bool,
     /// The runs in any order, including those without a usable verdict.
     pub(crate) runs: Vec<RunMetrics>,
@@ -43,8 +46,9 @@ pub(crate) struct RunMetrics {
     pub(crate) machine: BTreeMap<String, String>,
     /// UNKNOWN and INTERRUPTED runs are excluded from all metrics.
     pub(crate) verdict: Verdict,
-    /// The first step that did not have the planned effect, and why. Such a run had a different fault, so it is excluded too, as is a
-    /// run in which the cluster did not apply the variant's own value. `None` if there was neither.
+    /// The first step that did not have the planned effect, and why. Such a run had a different
+    /// fault, so it is excluded too, as is a run in which the cluster did not apply the variant's
+    /// own value. `None` if there was neither.
     pub(crate) unconfirmed: Option<String>,
     /// The settings of its topics that the cluster did not apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -55,7 +59,8 @@ pub(crate) struct RunMetrics {
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_only_audit: bool,
-    /// The records that its groups and applications have provably skipped. For an application, the metric is often unknown.
+    /// The records that its groups and applications have provably skipped. For an application, the
+    /// metric is often unknown.
     #[serde(skip)]
     pub(crate) skipped: u64,
     /// Every metric, most important first. Names are unique.
@@ -91,8 +96,8 @@ impl fmt::Display for MetricName {
     }
 }
 
-/// The main metrics and their windows: the cost of a change in outages, records and latency, and the cost of metadata refreshes in requests
-/// and CPU.
+/// The main metrics and their windows: the cost of a change in outages, records and latency, and
+/// the cost of metadata refreshes in requests and CPU.
 const MAIN: [(&str, &[&str]); 23] = [
     ("flow.missing", &["run"]),
     ("flow.duplicated", &["run"]),
@@ -103,7 +108,10 @@ const MAIN: [(&str, &[&str]); 23] = [
     ("latency.p50", &["baseline", "after"]),
     ("latency.p99", &["baseline", "after"]),
     ("latency.p99.9", &["baseline", "after"]),
-    ("metadata-requests.per-second-per-1000-clients", &["baseline", "run"]),
+    (
+        "metadata-requests.per-second-per-1000-clients",
+        &["baseline", "run"],
+    ),
     ("metadata-requests.by-age.per-producer", &["run"]),
     ("growth.cached.median", &["steps"]),
     ("growth.cached.max", &["steps"]),
@@ -127,8 +135,14 @@ impl MetricName {
 
     /// Its position among the main metrics, if it is one.
     pub(crate) fn main_place(&self) -> Option<usize> {
-        let is_match = |(metric, windows): &(&str, &[&str])| *metric == self.metric && windows.contains(&self.window.as_str());
-        if self.group.is_none() { MAIN.iter().position(is_match) } else { None }
+        let is_match = |(metric, windows): &(&str, &[&str])| {
+            *metric == self.metric && windows.contains(&self.window.as_str())
+        };
+        if self.group.is_none() {
+            MAIN.iter().position(is_match)
+        } else {
+            None
+        }
     }
 }
 
@@ -163,7 +177,8 @@ pub(crate) struct RunSeries {
 pub(crate) struct LatencyPoints {
     /// Such as `latency`, with group and window.
     pub(crate) name: MetricName,
-    /// Ascending percentiles, such as 99.9, with the latency in milliseconds. Every run has the same percentiles.
+    /// Ascending percentiles, such as 99.9, with the latency in milliseconds. Every run has the
+    /// same percentiles.
     pub(crate) points: Vec<(f64, f64)>,
 }
 
@@ -201,7 +216,17 @@ impl RunMetrics {
 impl RunMetric {
     /// A main metric of the whole run.
     pub(crate) fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
-        let name = MetricName { metric: metric.to_owned(), group: None, window: "run".to_owned() };
-        Self { name, unit, value, is_main: true, about: String::new() }
+        let name = MetricName {
+            metric: metric.to_owned(),
+            group: None,
+            window: "run".to_owned(),
+        };
+        Self {
+            name,
+            unit,
+            value,
+            is_main: true,
+            about: String::new(),
+        }
     }
 }

@@ -11,14 +11,24 @@ const POWER: f64 = 0.95;
 /// Probability that |T| is at least |t|; 1 if there are no degrees of freedom.
 pub(super) fn two_sided_p(t: f64, degrees: f64) -> f64 {
     // statrs panics on NaN.
-    StudentsT::new(0.0, 1.0, degrees).map_or(1.0, |student| if t.is_nan() { t } else { 2.0 * student.sf(t.abs()) })
+    StudentsT::new(0.0, 1.0, degrees).map_or(1.0, |student| {
+        if t.is_nan() {
+            t
+        } else {
+            2.0 * student.sf(t.abs())
+        }
+    })
 }
 
-/// The t that |T| exceeds with probability `p`. Infinite if there are no degrees of freedom or `p` is 0.
+/// The t that |T| exceeds with probability `p`. Infinite if there are no degrees of freedom or `p`
+/// is 0.
 pub(super) fn two_sided_quantile(p: f64, degrees: f64) -> f64 {
-    let (Ok(student), true) = (StudentsT::new(0.0, 1.0, degrees), p > 0.0) else { return f64::INFINITY };
-    // Not statrs's `inverse_cdf`: it is wrong in far tails near 1 degree of freedom, and loses digits above a thousand.
-    // The tail falls and is convex, so Newton's method converges from below.
+    let (Ok(student), true) = (StudentsT::new(0.0, 1.0, degrees), p > 0.0) else {
+        return f64::INFINITY;
+    };
+    // Not statrs's `inverse_cdf`: it is wrong in far tails near 1 degree of freedom, and loses
+    // digits above a thousand. The tail falls and is convex, so Newton's method converges from
+    // below.
     let mut t = 0.0;
     while two_sided_p(2.0 * t + 1.0, degrees) > p {
         t = 2.0 * t + 1.0;
@@ -33,7 +43,8 @@ pub(super) fn two_sided_quantile(p: f64, degrees: f64) -> f64 {
     t
 }
 
-/// The true difference, in standard errors, that a two-sided test at this significance level detects with [`POWER`].
+/// The true difference, in standard errors, that a two-sided test at this significance level
+/// detects with [`POWER`].
 pub(super) fn detectable(significance: f64, degrees: f64) -> f64 {
     two_sided_quantile(significance, degrees) + two_sided_quantile(2.0 * (1.0 - POWER), degrees)
 }
@@ -59,8 +70,14 @@ mod tests {
         ];
         for (degrees, p, t) in table {
             let found = two_sided_quantile(p, degrees);
-            assert!((found - t).abs() < 6e-4, "df {degrees}, p {p}: {found}, the table has {t}");
-            assert!((two_sided_p(found, degrees) / p - 1.0).abs() < 1e-9, "df {degrees}, p {p}");
+            assert!(
+                (found - t).abs() < 6e-4,
+                "df {degrees}, p {p}: {found}, the table has {t}"
+            );
+            assert!(
+                (two_sided_p(found, degrees) / p - 1.0).abs() < 1e-9,
+                "df {degrees}, p {p}"
+            );
         }
     }
 
@@ -77,7 +94,17 @@ mod tests {
 
     #[test]
     fn edge_cases_give_the_limiting_values() {
-        assert_eq!([two_sided_p(0.0, 5.0), two_sided_p(3.0, 0.0), two_sided_p(f64::INFINITY, 5.0)], [1.0, 1.0, 0.0]);
-        assert!(two_sided_quantile(0.0, 5.0).is_infinite() && two_sided_quantile(0.01, 0.0).is_infinite());
+        assert_eq!(
+            [
+                two_sided_p(0.0, 5.0),
+                two_sided_p(3.0, 0.0),
+                two_sided_p(f64::INFINITY, 5.0)
+            ],
+            [1.0, 1.0, 0.0]
+        );
+        assert!(
+            two_sided_quantile(0.0, 5.0).is_infinite()
+                && two_sided_quantile(0.01, 0.0).is_infinite()
+        );
     }
 }

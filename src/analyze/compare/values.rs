@@ -48,7 +48,11 @@ pub(crate) fn probability(p: f64) -> String {
 
 /// Integers in full, other numbers with three significant digits.
 fn digits(value: f64) -> String {
-    if value.fract() == 0.0 { rounded(value) } else { three_digits(value) }
+    if value.fract() == 0.0 {
+        rounded(value)
+    } else {
+        three_digits(value)
+    }
 }
 
 fn three_digits(value: f64) -> String {
@@ -101,6 +105,9 @@ mod tests {
 
     #[test]
     fn a_probability_is_never_0() {
-        assert_eq!([0.0, 0.000_2, 0.0099, 0.5].map(probability), ["< 0.0001", "0.0002", "0.0099", "0.50"]);
+        assert_eq!(
+            [0.0, 0.000_2, 0.0099, 0.5].map(probability),
+            ["< 0.0001", "0.0002", "0.0099", "0.50"]
+        );
     }
 }

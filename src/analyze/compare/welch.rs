@@ -18,14 +18,31 @@ impl Welch {
     /// Takes the variances of the two means and their degrees of freedom.
     pub(super) fn new(difference: f64, variances: [f64; 2], degrees: [f64; 2]) -> Self {
         let total: f64 = variances.iter().sum();
-        let weighted: f64 = variances.iter().zip(degrees).map(|(variance, degrees)| variance * variance / degrees).sum();
-        Self { difference, standard_error: total.sqrt(), degrees: if weighted > 0.0 { total * total / weighted } else { 0.0 } }
+        let weighted: f64 = variances
+            .iter()
+            .zip(degrees)
+            .map(|(variance, degrees)| variance * variance / degrees)
+            .sum();
+        Self {
+            difference,
+            standard_error: total.sqrt(),
+            degrees: if weighted > 0.0 {
+                total * total / weighted
+            } else {
+                0.0
+            },
+        }
     }
 
-    /// Compares runs. `observations` are (variant, value) in run order, where the variant is an index into `samples`.
+    /// Compares runs. `observations` are (variant, value) in run order, where the variant is an
+    /// index into `samples`.
     pub(super) fn of_runs(samples: [Sample; 2], observations: &[(usize, f64)]) -> Self {
         let variances = samples.map(|sample| sample.variance / sample.count);
-        let plain = Self::new(samples[1].mean - samples[0].mean, variances, samples.map(|sample| sample.count - 1.0));
+        let plain = Self::new(
+            samples[1].mean - samples[0].mean,
+            variances,
+            samples.map(|sample| sample.count - 1.0),
+        );
         // A value's weight in the difference of the means.
         let weights = [-1.0 / samples[0].count, 1.0 / samples[1].count];
         let observation = |&(variant, value): &(usize, f64)| WeightedResidual {
@@ -34,17 +51,29 @@ impl Welch {
             residual: value - samples[variant].mean,
         };
         let by = inflation(&Vec::from_iter(observations.iter().map(observation)));
-        Self { standard_error: plain.standard_error * by.factor.sqrt(), degrees: plain.degrees.min(by.degrees), ..plain }
+        Self {
+            standard_error: plain.standard_error * by.factor.sqrt(),
+            degrees: plain.degrees.min(by.degrees),
+            ..plain
+        }
     }
 
     /// The two-sided p-value.
     pub(super) fn p(&self) -> f64 {
-        if self.difference == 0.0 { 1.0 } else { two_sided_p(self.difference / self.standard_error, self.degrees) }
+        if self.difference == 0.0 {
+            1.0
+        } else {
+            two_sided_p(self.difference / self.standard_error, self.degrees)
+        }
     }
 
     pub(super) fn interval(&self) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.degrees) * self.standard_error;
-        half.is_finite().then_some(Interval { of: Statistic::Difference, low: self.difference - half, high: self.difference + half })
+        half.is_finite().then_some(Interval {
+            of: Statistic::Difference,
+            low: self.difference - half,
+            high: self.difference + half,
+        })
     }
 
     /// The true difference that a test at this significance level detects with 95 % power.
@@ -76,7 +105,10 @@ mod tests {
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
         let welch = of(&first, &second);
         let t = welch.difference / welch.standard_error;
-        assert!((t - 1.860_8).abs() < 1e-4 && (welch.degrees - 17.776).abs() < 1e-3, "{welch:?}");
+        assert!(
+            (t - 1.860_8).abs() < 1e-4 && (welch.degrees - 17.776).abs() < 1e-3,
+            "{welch:?}"
+        );
         assert!((welch.p() - 0.079_39).abs() < 1e-5, "{}", welch.p());
     }
 
@@ -84,14 +116,23 @@ mod tests {
     fn a_confidence_interval_that_excludes_zero_is_significant() {
         let welch = of(&[1.0, 2.0, 3.0, 4.0, 5.0], &[6.0, 7.0, 8.0, 9.0, 10.0]);
         let interval = welch.interval().unwrap();
-        assert!(welch.difference == 5.0 && interval.low > 0.0 && welch.p() < SIGNIFICANCE, "{interval:?}");
-        assert!((interval.low + interval.high - 10.0).abs() < 1e-9, "{interval:?}");
+        assert!(
+            welch.difference == 5.0 && interval.low > 0.0 && welch.p() < SIGNIFICANCE,
+            "{interval:?}"
+        );
+        assert!(
+            (interval.low + interval.high - 10.0).abs() < 1e-9,
+            "{interval:?}"
+        );
     }
 
     #[test]
     fn equal_means_and_single_values_are_not_significant() {
         assert_eq!(of(&[1.0, 2.0], &[2.0, 1.0]).p(), 1.0);
         let single = of(&[1.0], &[9.0]);
-        assert!(single.p() == 1.0 && single.interval().is_none(), "{single:?}");
+        assert!(
+            single.p() == 1.0 && single.interval().is_none(),
+            "{single:?}"
+        );
     }
 }

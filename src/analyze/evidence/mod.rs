@@ -36,7 +36,8 @@ use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage, log}
 /// An incident is compared with this many healthy seconds at most.
 pub(super) const HEALTHY_SECONDS_MAX: usize = 60;
 
-/// This many seconds on each side of a disturbance are never evicted, so that it can be compared with the healthy time before it.
+/// This many seconds on each side of a disturbance are never evicted, so that it can be compared
+/// with the healthy time before it.
 const KEPT_AROUND: i64 = HEALTHY_SECONDS_MAX as i64 + 10;
 
 /// This many samples take about 50 MB.
@@ -81,7 +82,9 @@ enum What {
 impl What {
     fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Responses(_), Self::Responses(_)) | (Self::Throttled(_), Self::Throttled(_)) => true,
+            (Self::Responses(_), Self::Responses(_)) | (Self::Throttled(_), Self::Throttled(_)) => {
+                true
+            }
             (Self::Error(code, _), Self::Error(other, _)) => code == other,
             _ => self == other,
         }
@@ -94,11 +97,19 @@ impl What {
 
     /// Whether it is a problem for a client by itself.
     fn is_problem(&self) -> bool {
-        matches!(self, Self::Error(..) | Self::Throttled(_) | Self::Failed(_) | Self::BufferFull | Self::Refetched)
+        matches!(
+            self,
+            Self::Error(..)
+                | Self::Throttled(_)
+                | Self::Failed(_)
+                | Self::BufferFull
+                | Self::Refetched
+        )
     }
 }
 
-/// The source of an observation. If several sources report the same kind, only the one that is declared last is used.
+/// The source of an observation. If several sources report the same kind, only the one that is
+/// declared last is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reporter {
     /// The outcomes of records. Its counts are records, not responses.
@@ -133,7 +144,10 @@ struct Series {
 
 impl Series {
     fn within(&self, seconds: &Range<i64>) -> &[Sample] {
-        let from = |second: i64| self.samples.partition_point(|sample| sample.second < second);
+        let from = |second: i64| {
+            self.samples
+                .partition_point(|sample| sample.second < second)
+        };
         &self.samples[from(seconds.start)..from(seconds.end.max(seconds.start))]
     }
 
@@ -144,7 +158,9 @@ impl Series {
     /// The first message of the samples around this second.
     fn text_at(&self, second: i64) -> &str {
         let earlier = self.texts.range(..=second).next_back();
-        earlier.or_else(|| self.texts.first_key_value()).map_or("", |(_, texts)| &texts[0])
+        earlier
+            .or_else(|| self.texts.first_key_value())
+            .map_or("", |(_, texts)| &texts[0])
     }
 }
 
@@ -161,7 +177,8 @@ pub(crate) struct Signals {
     pub(super) hangs: Vec<(String, Range<i64>, StallKind)>,
     usage: BTreeMap<BrokerId, Usage>,
     api_keys: BTreeMap<String, Option<i16>>,
-    /// The seconds around disturbances, in order. Other seconds before `evicted_before` have lost their samples.
+    /// The seconds around disturbances, in order. Other seconds before `evicted_before` have lost
+    /// their samples.
     disturbed: Vec<Range<i64>>,
     evicted_before: Option<i64>,
     /// The second in which the limit of samples was reached.
@@ -183,8 +200,22 @@ impl Signals {
         }
     }
 
-    fn report(&mut self, Evidence { source, second, observations }: &Evidence) {
-        for Observation { signal, node, count, max_us, text } in observations {
+    fn report(
+        &mut self,
+        Evidence {
+            source,
+            second,
+            observations,
+        }: &Evidence,
+    ) {
+        for Observation {
+            signal,
+            node,
+            count,
+            max_us,
+            text,
+        } in observations
+        {
             let (client, node, reporter) = match source {
                 Source::Client(name) => (Some(name.as_str()), *node, Reporter::Client),
                 Source::Wire(name) => (Some(name.as_str()), *node, Reporter::Wire),
@@ -194,9 +225,18 @@ impl Signals {
             let (what, count, text) = match signal {
                 Signal::Responses { api } => (What::Responses(*api), *count, text),
                 Signal::Waiting { api } => (What::Responses(*api), 0, text),
-                Signal::Unanswered { api, by_client } => (What::Unanswered { api: *api, by_client: *by_client }, *count, text),
+                Signal::Unanswered { api, by_client } => (
+                    What::Unanswered {
+                        api: *api,
+                        by_client: *by_client,
+                    },
+                    *count,
+                    text,
+                ),
                 Signal::Error { api, code } => (What::Error(*code, *api), *count, text),
-                Signal::InjectedError { api, code } => (What::Error(*code, Some(*api)), *count, text),
+                Signal::InjectedError { api, code } => {
+                    (What::Error(*code, Some(*api)), *count, text)
+                }
                 Signal::Throttled { api } => (What::Throttled(*api), *count, text),
                 Signal::Failed { stage } => (What::Failed(*stage), *count, text),
                 Signal::BufferFull => (What::BufferFull, *count, text),
@@ -206,7 +246,21 @@ impl Signals {
                 Signal::Logged { kind } => (What::Logged(kind.clone()), *count, text),
             };
             let is_injected = matches!(signal, Signal::InjectedError { .. });
-            self.add(client, Key { what, node, reporter, is_injected }, Sample { second: *second, count, max_us: *max_us }, text);
+            self.add(
+                client,
+                Key {
+                    what,
+                    node,
+                    reporter,
+                    is_injected,
+                },
+                Sample {
+                    second: *second,
+                    count,
+                    max_us: *max_us,
+                },
+                text,
+            );
         }
     }
 
@@ -227,18 +281,26 @@ impl Signals {
             Some(name) => Some(self.clients.entry(name.to_owned()).or_default()),
             None => Some(&mut self.nodes),
         };
-        let has_room = |observed: &&mut Observed| observed.len() < SERIES_MAX || observed.contains_key(&key);
-        let Some(observed) = observed.filter(has_room) else { return };
+        let has_room =
+            |observed: &&mut Observed| observed.len() < SERIES_MAX || observed.contains_key(&key);
+        let Some(observed) = observed.filter(has_room) else {
+            return;
+        };
         let is_membership = key.what.is_membership();
         let series = observed.entry(key).or_default();
-        let is_after_break = series.within(&(new.second - BREAK_SECONDS..new.second + 1)).is_empty();
+        let is_after_break = series
+            .within(&(new.second - BREAK_SECONDS..new.second + 1))
+            .is_empty();
         if !text.is_empty() && (is_after_break || is_membership || series.texts.is_empty()) {
             let texts = series.texts.entry(new.second).or_default();
             if texts.len() < MEMBER_IDS_MAX {
                 texts.push(crate::record::evidence::one_line(text).into());
             }
         }
-        match series.samples.binary_search_by_key(&new.second, |sample| sample.second) {
+        match series
+            .samples
+            .binary_search_by_key(&new.second, |sample| sample.second)
+        {
             Ok(at) => {
                 let sample = &mut series.samples[at];
                 sample.count = sample.count.saturating_add(new.count);
@@ -253,13 +315,18 @@ impl Signals {
 
     fn keep_around(&mut self, second: i64) {
         let around = second - KEPT_AROUND..second + KEPT_AROUND;
-        match self.disturbed.last_mut().filter(|last| last.end >= around.start) {
+        match self
+            .disturbed
+            .last_mut()
+            .filter(|last| last.end >= around.start)
+        {
             Some(last) => last.end = last.end.max(around.end),
             None => self.disturbed.push(around),
         }
     }
 
-    /// Drops old samples that are not near a disturbance, so that a quiet run of any length needs the same memory.
+    /// Drops old samples that are not near a disturbance, so that a quiet run of any length needs
+    /// the same memory.
     fn evict_before(&mut self, before: i64) {
         self.evicted_before = Some(before);
         let disturbed = &self.disturbed;
@@ -269,16 +336,20 @@ impl Signals {
             observed.retain(|_, series| {
                 series.samples.retain(|sample| is_kept(sample.second));
                 let last_text = series.texts.last_key_value().map(|(second, _)| *second);
-                series.texts.retain(|second, _| is_kept(*second) || Some(*second) == last_text);
+                series
+                    .texts
+                    .retain(|second, _| is_kept(*second) || Some(*second) == last_text);
                 self.samples += series.samples.len();
                 !series.samples.is_empty()
             });
         }
     }
 
-    /// Whether all samples of a second were kept. Only then does a missing sample mean that nothing was observed.
+    /// Whether all samples of a second were kept. Only then does a missing sample mean that nothing
+    /// was observed.
     fn is_complete(&self, second: i64) -> bool {
-        let is_kept = self.evicted_before.is_none_or(|before| second >= before) || is_within(&self.disturbed, second);
+        let is_kept = self.evicted_before.is_none_or(|before| second >= before)
+            || is_within(&self.disturbed, second);
         is_kept && self.full_since.is_none_or(|since| second < since)
     }
 
@@ -288,53 +359,86 @@ impl Signals {
 
     /// A client's series, each from its best reporter.
     fn best_series(&self, client: &str) -> Vec<(&Key, &Series)> {
-        let Some(observed) = self.clients.get(client) else { return Vec::new() };
+        let Some(observed) = self.clients.get(client) else {
+            return Vec::new();
+        };
         let is_best = |key: &Key| {
             matches!(key.what, What::Logged(_))
-                || !observed.keys().any(|rival| rival.reporter > key.reporter && rival.what.is_like(&key.what))
+                || !observed
+                    .keys()
+                    .any(|rival| rival.reporter > key.reporter && rival.what.is_like(&key.what))
         };
         observed.iter().filter(|(key, _)| is_best(key)).collect()
     }
 
     pub(super) fn is_throttled(&self, client: &str, during_us: &Range<i64>) -> bool {
-        self.best_series(client)
-            .iter()
-            .any(|(key, series)| matches!(key.what, What::Throttled(_)) && !series.within(&seconds_of(during_us)).is_empty())
+        self.best_series(client).iter().any(|(key, series)| {
+            matches!(key.what, What::Throttled(_))
+                && !series.within(&seconds_of(during_us)).is_empty()
+        })
     }
 
-    /// Describes the most frequent error response or connection failure of any client, whether or not records failed.
+    /// Describes the most frequent error response or connection failure of any client, whether or
+    /// not records failed.
     pub(super) fn most_frequent_error(&self, during_us: &Range<i64>) -> Option<String> {
         let describe = |client: &str, key: &Key, series: &Series| {
-            let count = series.within(&seconds_of(during_us)).iter().map(|sample| sample.count as usize).reduce(usize::saturating_add)?;
+            let count = series
+                .within(&seconds_of(during_us))
+                .iter()
+                .map(|sample| sample.count as usize)
+                .reduce(usize::saturating_add)?;
             match key.what {
-                What::Error(code, api) if !ErrorCode(code).is_routine(api) => {
-                    Some((count, format!("`{client}` got {}", counted(count, &format!("{} error", ErrorCode(code).name())))))
-                }
-                What::Failed(_) => Some((count, format!("{} of `{client}` failed or ended", counted(count, "connection")))),
+                What::Error(code, api) if !ErrorCode(code).is_routine(api) => Some((
+                    count,
+                    format!(
+                        "`{client}` got {}",
+                        counted(count, &format!("{} error", ErrorCode(code).name()))
+                    ),
+                )),
+                What::Failed(_) => Some((
+                    count,
+                    format!(
+                        "{} of `{client}` failed or ended",
+                        counted(count, "connection")
+                    ),
+                )),
                 _ => None,
             }
         };
-        let client_errors = |client| self.best_series(client).into_iter().filter_map(move |(key, series)| describe(client, key, series));
-        self.clients().flat_map(client_errors).max().map(|(_, text)| text)
+        let client_errors = |client| {
+            self.best_series(client)
+                .into_iter()
+                .filter_map(move |(key, series)| describe(client, key, series))
+        };
+        self.clients()
+            .flat_map(client_errors)
+            .max()
+            .map(|(_, text)| text)
     }
 
-    /// The kinds of errors that a client logged during the load, and of warnings that the warm-up did not have; the most frequent first.
+    /// The kinds of errors that a client logged during the load, and of warnings that the warm-up
+    /// did not have; the most frequent first.
     pub(super) fn new_log_lines(&self, client: &str) -> Vec<LogLines> {
-        let load = 0..self.closing_us.map_or(i64::MAX, |closing_us| closing_us.div_euclid(SECOND_US));
+        let load = 0..self
+            .closing_us
+            .map_or(i64::MAX, |closing_us| closing_us.div_euclid(SECOND_US));
         let lines = |(key, series): (&Key, &Series)| {
             let samples = series.within(&load);
             let first = samples.first()?.second;
             let last = samples.last()?.second;
             let is_error = log::is_error(series.text_at(first));
-            // Without a level, a line of the warm-up can be a mere status report, such as `failed=0`.
+            // Without a level, a line of the warm-up can be a mere status report, such as
+            // `failed=0`.
             let has_error_level = is_error && log::level(series.text_at(first)).is_some();
-            (matches!(key.what, What::Logged(_)) && (has_error_level || series.samples[0].second >= 0)).then(|| LogLines {
-                count: samples.iter().map(|sample| sample.count).sum(),
-                start_ms: first * 1_000,
-                end_ms: (last + 1) * 1_000,
-                message: log::message(series.text_at(first)),
-                is_error,
-            })
+            (matches!(key.what, What::Logged(_))
+                && (has_error_level || series.samples[0].second >= 0))
+                .then(|| LogLines {
+                    count: samples.iter().map(|sample| sample.count).sum(),
+                    start_ms: first * 1_000,
+                    end_ms: (last + 1) * 1_000,
+                    message: log::message(series.text_at(first)),
+                    is_error,
+                })
         };
         let mut kinds = Vec::from_iter(self.best_series(client).into_iter().filter_map(lines));
         // Lines of different kinds can have one message.
@@ -351,38 +455,58 @@ impl Signals {
         kinds
     }
 
-    /// Whether a client asked for a producer ID, or got an error that only an idempotent producer can get.
+    /// Whether a client asked for a producer ID, or got an error that only an idempotent producer
+    /// can get.
     pub(super) fn shows_producer_id(&self, client: &str) -> bool {
-        self.best_series(client).iter().any(|(key, _)| match key.what {
-            What::Responses(api) => api == Some(ApiKey::InitProducerId as i16),
-            What::Error(code, _) => {
-                ["SEQUENCE_NUMBER", "PRODUCER_ID", "PRODUCER_EPOCH"].iter().any(|end| ErrorCode(code).name().ends_with(end))
-            }
-            _ => false,
-        })
+        self.best_series(client)
+            .iter()
+            .any(|(key, _)| match key.what {
+                What::Responses(api) => api == Some(ApiKey::InitProducerId as i16),
+                What::Error(code, _) => ["SEQUENCE_NUMBER", "PRODUCER_ID", "PRODUCER_EPOCH"]
+                    .iter()
+                    .any(|end| ErrorCode(code).name().ends_with(end)),
+                _ => false,
+            })
     }
 
     /// The median CPU usage of a node, or of each one, in cores.
-    pub(super) fn cores_used(&self, node: Option<BrokerId>, during_us: &Range<i64>) -> Vec<(BrokerId, f64)> {
+    pub(super) fn cores_used(
+        &self,
+        node: Option<BrokerId>,
+        during_us: &Range<i64>,
+    ) -> Vec<(BrokerId, f64)> {
         let seconds = seconds_of(during_us);
-        let cpu_series = self.nodes.iter().filter(|(key, _)| key.what == What::Cpu && node.is_none_or(|node| key.node == Some(node)));
+        let cpu_series = self.nodes.iter().filter(|(key, _)| {
+            key.what == What::Cpu && node.is_none_or(|node| key.node == Some(node))
+        });
         let median = |(key, series): (&Key, &Series)| {
-            let mut values = Vec::from_iter(series.within(&seconds).iter().map(|sample| sample.max_us));
+            let mut values =
+                Vec::from_iter(series.within(&seconds).iter().map(|sample| sample.max_us));
             values.sort_unstable();
-            Some((key.node?, *values.get(values.len() / 2)? as f64 / SECOND_US as f64))
+            Some((
+                key.node?,
+                *values.get(values.len() / 2)? as f64 / SECOND_US as f64,
+            ))
         };
         cpu_series.filter_map(median).collect()
     }
 }
 
-/// The code of a record's error, if a broker can have returned it. librdkafka's own codes are below -1, and the Java client gives a local
-/// exception, such as a failed TLS handshake, the code of its superclass.
+/// The code of a record's error, if a broker can have returned it. librdkafka's own codes are below
+/// -1, and the Java client gives a local exception, such as a failed TLS handshake, the code of its
+/// superclass.
 pub(super) fn broker_code(kind: &str, code: Option<i16>) -> Option<i16> {
-    code.filter(|code| *code >= -1 && *code != 0 && (!kind.ends_with("Exception") || ErrorCode(*code).exception_class() == kind))
+    code.filter(|code| {
+        *code >= -1
+            && *code != 0
+            && (!kind.ends_with("Exception") || ErrorCode(*code).exception_class() == kind)
+    })
 }
 
 fn is_within(sorted: &[Range<i64>], second: i64) -> bool {
-    sorted.get(sorted.partition_point(|range| range.end <= second)).is_some_and(|range| range.start <= second)
+    sorted
+        .get(sorted.partition_point(|range| range.end <= second))
+        .is_some_and(|range| range.start <= second)
 }
 
 /// The seconds that overlap an interval.

@@ -1,4 +1,5 @@
-//! Chooses the reasons for a stall: each moment gets the strongest candidate that covers it, or else `unknown`.
+//! Chooses the reasons for a stall: each moment gets the strongest candidate that covers it, or
+//! else `unknown`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
@@ -11,13 +12,15 @@ use crate::ordering::{CollectTree, Order};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 
-pub(in crate::analyze) const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
+pub(in crate::analyze) const UNOBSERVED: Reason =
+    reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
 
-/// In a shorter time, a client that asks for nothing may only be waiting for its next record, retry or commit.
+/// In a shorter time, a client that asks for nothing may only be waiting for its next record, retry
+/// or commit.
 pub(in crate::analyze) const IDLE_MIN_US: i64 = 2_500_000;
 
-/// The kinds of evidence, the strongest first. A mechanism says why the client stalled, so it comes before a wait state, which only says
-/// what the client was doing.
+/// The kinds of evidence, the strongest first. A mechanism says why the client stalled, so it comes
+/// before a wait state, which only says what the client was doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::analyze) enum Rank {
     /// The application never had a process again.
@@ -46,7 +49,8 @@ pub(in crate::analyze) enum Rank {
     Unobserved,
 }
 
-/// A reason that the recorded events support for a part of one client's stall. Candidates can overlap.
+/// A reason that the recorded events support for a part of one client's stall. Candidates can
+/// overlap.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::analyze) struct CandidateReason {
     rank: Rank,
@@ -54,20 +58,43 @@ pub(in crate::analyze) struct CandidateReason {
 }
 
 impl CandidateReason {
-    /// A candidate whose origin is the reason's node and the start of the period. `None` if the period lies outside the stall.
-    pub(in crate::analyze) fn during(rank: Rank, period: &Range<i64>, reason: Reason, stall: &Range<i64>) -> Option<Self> {
+    /// A candidate whose origin is the reason's node and the start of the period. `None` if the
+    /// period lies outside the stall.
+    pub(in crate::analyze) fn during(
+        rank: Rank,
+        period: &Range<i64>,
+        reason: Reason,
+        stall: &Range<i64>,
+    ) -> Option<Self> {
         let origin = Origin::at(reason.node, period.start.max(stall.start));
-        Self::from_segment(rank, OutageSegment { reason, origin, from_us: period.start, until_us: period.end }, stall)
+        Self::from_segment(
+            rank,
+            OutageSegment {
+                reason,
+                origin,
+                from_us: period.start,
+                until_us: period.end,
+            },
+            stall,
+        )
     }
 
-    pub(in crate::analyze) fn from_segment(rank: Rank, segment: OutageSegment, stall: &Range<i64>) -> Option<Self> {
-        Some(Self { rank, segment: segment.clipped(stall.start, stall.end)? })
+    pub(in crate::analyze) fn from_segment(
+        rank: Rank,
+        segment: OutageSegment,
+        stall: &Range<i64>,
+    ) -> Option<Self> {
+        Some(Self {
+            rank,
+            segment: segment.clipped(stall.start, stall.end)?,
+        })
     }
 }
 
 /// A part of a stall, with the reason of the strongest candidate that covers it.
 ///
-/// The type guarantees one reason for each moment. It does not check the events: the code that creates a candidate must do that.
+/// The type guarantees one reason for each moment. It does not check the events: the code that
+/// creates a candidate must do that.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Proof(OutageSegment);
 
@@ -80,17 +107,28 @@ impl Deref for Proof {
 }
 
 impl Proof {
-    /// Divides the stall into consecutive parts. Among candidates of equal rank, the first in the list wins.
-    pub(in crate::analyze) fn from_candidates(stall: &Range<i64>, mut candidates: Vec<CandidateReason>) -> Vec<Self> {
+    /// Divides the stall into consecutive parts. Among candidates of equal rank, the first in the
+    /// list wins.
+    pub(in crate::analyze) fn from_candidates(
+        stall: &Range<i64>,
+        mut candidates: Vec<CandidateReason>,
+    ) -> Vec<Self> {
         candidates.order_by_key(|candidate| candidate.rank);
         // The strongest candidate can change only where a candidate begins or ends.
-        let edges = candidates.iter().flat_map(|candidate| [candidate.segment.from_us, candidate.segment.until_us]);
-        let cuts: BTreeSet<i64> = edges.filter(|at_us| stall.contains(at_us)).chain([stall.start, stall.end]).collect_tree();
+        let edges = candidates
+            .iter()
+            .flat_map(|candidate| [candidate.segment.from_us, candidate.segment.until_us]);
+        let cuts: BTreeSet<i64> = edges
+            .filter(|at_us| stall.contains(at_us))
+            .chain([stall.start, stall.end])
+            .collect_tree();
 
         let mut segments: Vec<OutageSegment> = Vec::new();
         for (&from_us, &until_us) in cuts.iter().zip(cuts.iter().skip(1)) {
             // A client that had already stopped asking does not wait for metadata.
-            let has_stopped = segments.last().is_some_and(|last| last.reason.why == Why::Idle && last.for_us() >= IDLE_MIN_US);
+            let has_stopped = segments
+                .last()
+                .is_some_and(|last| last.reason.why == Why::Idle && last.for_us() >= IDLE_MIN_US);
             let best = candidates.iter().find(|candidate| {
                 let segment = &candidate.segment;
                 let covers = (segment.from_us..segment.until_us).contains(&from_us);
@@ -100,13 +138,25 @@ impl Proof {
                 Some(best) => (best.segment.reason, best.segment.origin),
                 None => (UNOBSERVED, Origin::at(None, from_us)),
             };
-            // The origin decides which incident gets the segment. A wait state without a cause keeps the previous origin.
+            // The origin decides which incident gets the segment. A wait state without a cause
+            // keeps the previous origin.
             let origin = match segments.last() {
                 _ if reason.why == Why::Idle => Origin::at(None, from_us),
-                Some(last) if reason.cause == Cause::Unknown && best.is_some_and(|best| best.rank != Rank::Unobserved) => last.origin,
+                Some(last)
+                    if reason.cause == Cause::Unknown
+                        && best.is_some_and(|best| best.rank != Rank::Unobserved) =>
+                {
+                    last.origin
+                }
                 _ => origin,
             };
-            OutageSegment { reason, origin, from_us, until_us }.append_to(&mut segments);
+            OutageSegment {
+                reason,
+                origin,
+                from_us,
+                until_us,
+            }
+            .append_to(&mut segments);
         }
 
         for segment in &mut segments {
@@ -119,7 +169,11 @@ impl Proof {
 
     /// Gives the whole stall one reason. `None` if the stall is empty.
     pub(in crate::analyze) fn from_reason(stall: &Range<i64>, reason: Reason) -> Option<Self> {
-        Self::from_candidates(stall, Vec::from_iter(CandidateReason::during(Rank::Blocked, stall, reason, stall))).pop()
+        Self::from_candidates(
+            stall,
+            Vec::from_iter(CandidateReason::during(Rank::Blocked, stall, reason, stall)),
+        )
+        .pop()
     }
 
     /// The longest part of the cause that has the most time.
@@ -128,7 +182,10 @@ impl Proof {
         for part in parts {
             *sums_us.entry(part.reason.cause).or_default() += part.for_us();
         }
-        parts.iter().max_by_key(|part| (sums_us[&part.reason.cause], part.for_us())).copied()
+        parts
+            .iter()
+            .max_by_key(|part| (sums_us[&part.reason.cause], part.for_us()))
+            .copied()
     }
 
     pub(in crate::analyze) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
@@ -138,10 +195,14 @@ impl Proof {
     /// Its cause, or else its wait state as an observation.
     pub(in crate::analyze) fn parts(&self, group: &str) -> Parts {
         match clause(self.reason, group) {
-            Some(text) if self.reason.is_wait_state() => {
-                Parts { observations: vec![(Some(self.from_us / 1_000), text)], ..Parts::default() }
-            }
-            cause => Parts { cause, ..Parts::default() },
+            Some(text) if self.reason.is_wait_state() => Parts {
+                observations: vec![(Some(self.from_us / 1_000), text)],
+                ..Parts::default()
+            },
+            cause => Parts {
+                cause,
+                ..Parts::default()
+            },
         }
     }
 
@@ -162,7 +223,17 @@ pub(in crate::analyze) fn breakdown(proofs: &[Proof]) -> Vec<CauseSegment> {
         let (layer, node) = location(proof.reason);
         let after_ms = millis(proof.from_us - from_us);
         let duration_ms = millis(proof.until_us - from_us) - after_ms;
-        CauseSegment { cause: proof.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
+        CauseSegment {
+            cause: proof.reason.cause,
+            layer,
+            node,
+            start_ms: millis(from_us) + after_ms,
+            duration_ms,
+        }
     };
-    proofs.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
+    proofs
+        .iter()
+        .map(rounded)
+        .filter(|segment| segment.duration_ms > 0)
+        .collect()
 }

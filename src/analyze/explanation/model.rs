@@ -1,4 +1,5 @@
-//! The values that incidents share with damage, consumer groups and load tests. `run.json` holds them.
+//! The values that incidents share with damage, consumer groups and load tests. `run.json` holds
+//! them.
 
 use std::ops::Range;
 
@@ -20,7 +21,14 @@ pub(crate) struct CauseSegment {
 
 /// The layer and node of a reason. An unknown cause has neither.
 pub(in crate::analyze) fn location(reason: Reason) -> (Option<String>, Option<i32>) {
-    if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
+    if reason.cause == Cause::Unknown {
+        (None, None)
+    } else {
+        (
+            Some(reason.layer.name().to_owned()),
+            reason.node.map(|node| node.0),
+        )
+    }
 }
 
 /// An explanation in parts, which begin in lower case and have no full stop.
@@ -68,7 +76,8 @@ pub(crate) struct WaitState {
     pub(crate) description: String,
 }
 
-/// What a client was doing. If several states apply to a second, the one that is declared last wins.
+/// What a client was doing. If several states apply to a second, the one that is declared last
+/// wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum State {
@@ -82,14 +91,27 @@ pub(crate) enum State {
 }
 
 pub(crate) fn cause_ms(breakdown: &[CauseSegment], cause: Cause) -> i64 {
-    breakdown.iter().filter(|part| part.cause == cause).map(|part| part.duration_ms).sum()
+    breakdown
+        .iter()
+        .filter(|part| part.cause == cause)
+        .map(|part| part.duration_ms)
+        .sum()
 }
 
-/// The part of an outage that a report gives for these causes. It is the whole length if the others have less than 2 % of it.
+/// The part of an outage that a report gives for these causes. It is the whole length if the others
+/// have less than 2 % of it.
 pub(crate) fn stated_ms(breakdown: &[CauseSegment], causes: &[Cause]) -> i64 {
     let whole_ms: i64 = breakdown.iter().map(|part| part.duration_ms).sum();
-    let others_ms: i64 = breakdown.iter().filter(|part| !causes.contains(&part.cause)).map(|part| part.duration_ms).sum();
-    if 50 * others_ms < whole_ms { whole_ms } else { whole_ms - others_ms }
+    let others_ms: i64 = breakdown
+        .iter()
+        .filter(|part| !causes.contains(&part.cause))
+        .map(|part| part.duration_ms)
+        .sum();
+    if 50 * others_ms < whole_ms {
+        whole_ms
+    } else {
+        whole_ms - others_ms
+    }
 }
 
 /// Something that was different during an incident than in the healthy time before it.
@@ -99,7 +121,8 @@ pub(crate) struct Change {
     /// The name of the error or property, or the stage at which connections failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<String>,
-    /// The producer group, consumer, consumer group or application that saw it. `None`: the cluster.
+    /// The producer group, consumer, consumer group or application that saw it. `None`: the
+    /// cluster.
     pub(crate) client: Option<String>,
     pub(crate) nodes: Vec<i32>,
     pub(crate) start_ms: i64,
@@ -141,16 +164,33 @@ impl ChangeKind {
 }
 
 impl Change {
-    pub(in crate::analyze) fn in_cluster(kind: ChangeKind, nodes: &[BrokerId], during_ms: Range<i64>, description: String) -> Self {
+    pub(in crate::analyze) fn in_cluster(
+        kind: ChangeKind,
+        nodes: &[BrokerId],
+        during_ms: Range<i64>,
+        description: String,
+    ) -> Self {
         let nodes = nodes.iter().map(|node| node.0).collect();
-        Self { kind, code: None, client: None, nodes, start_ms: during_ms.start, end_ms: during_ms.end, description }
+        Self {
+            kind,
+            code: None,
+            client: None,
+            nodes,
+            start_ms: during_ms.start,
+            end_ms: during_ms.end,
+            description,
+        }
     }
 
     /// `3.0 to 12.0 s`, or `at 3.0 s`.
     pub(crate) fn time(&self) -> String {
         let start = seconds(self.start_ms * 1_000);
         let end = seconds(self.end_ms * 1_000);
-        if start == end { format!("at {start} s") } else { format!("{start} to {end} s") }
+        if start == end {
+            format!("at {start} s")
+        } else {
+            format!("{start} to {end} s")
+        }
     }
 }
 

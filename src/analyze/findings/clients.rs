@@ -22,13 +22,15 @@ pub(crate) struct GroupFinding {
     pub(crate) warmup_totals: Totals,
     /// Its Metadata requests.
     pub(crate) metadata_requests: RequestFinding,
-    /// Time from a producer's construction to its first acknowledged record, over the producers that had one.
+    /// Time from a producer's construction to its first acknowledged record, over the producers
+    /// that had one.
     pub(crate) first_ack_ms: Option<Spread>,
     /// That time by stage.
     pub(crate) first_ack_stages_ms: StageFinding,
     /// Latencies by window.
     pub(crate) latency: LatencyFinding,
-    /// A gap in service must be longer than this to count as an outage: the plan's value, or 500 ms above the usual latency.
+    /// A gap in service must be longer than this to count as an outage: the plan's value, or 500 ms
+    /// above the usual latency.
     pub(crate) outage_threshold_ms: i64,
     /// Time that sends waited for metadata, over all producers.
     pub(crate) blocked_metadata_ms: Option<u64>,
@@ -69,7 +71,8 @@ pub(crate) struct ConsumerFinding {
     pub(crate) after: Option<Quantiles>,
 }
 
-/// The results of one group of requesters, which send Metadata requests independently of any producer.
+/// The results of one group of requesters, which send Metadata requests independently of any
+/// producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequesterFinding {
     /// The group's name.

@@ -1,4 +1,5 @@
-//! The results of a consumer group as plain values. Serialised names are an interface of `run.json`.
+//! The results of a consumer group as plain values. Serialised names are an interface of
+//! `run.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,7 +12,9 @@ use crate::ids::{StepNumber, TopicPartition};
 use crate::judge::cause::Cause;
 use crate::ordering::CollectTree;
 use crate::record::files::millis;
-use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
+use crate::record::groups::{
+    Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts,
+};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ConsumerGroup {
@@ -80,7 +83,8 @@ pub(crate) struct GroupTotals {
     pub(crate) uncertain_reports: u64,
 }
 
-/// What an observation is attributed to: a time, and the last step before it that concerns the group.
+/// What an observation is attributed to: a time, and the last step before it that concerns the
+/// group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) step: Option<StepNumber>,
@@ -136,7 +140,13 @@ pub(crate) struct Rebalance {
 
 impl Rebalance {
     pub(super) fn new(generation: i32, at_us: i64) -> Self {
-        Self { generation, during: at_us..at_us, trigger: Trigger::Unknown, revoked: 0, moved: 0 }
+        Self {
+            generation,
+            during: at_us..at_us,
+            trigger: Trigger::Unknown,
+            revoked: 0,
+            moved: 0,
+        }
     }
 }
 
@@ -151,21 +161,25 @@ pub(crate) struct PartitionPause {
 }
 
 impl PartitionPause {
-    /// Whether the partition was stuck at the end, rather than behind, without members or about to resume.
+    /// Whether the partition was stuck at the end, rather than behind, without members or about to
+    /// resume.
     pub(crate) fn is_hang(&self) -> bool {
-        self.breakdown.last().filter(|_| !self.resumed).is_some_and(|last| match last.cause {
-            Cause::MemberSessionTimeout => true,
-            Cause::Rebalance => last.duration_ms >= 30_000,
-            Cause::MemberDown
-            | Cause::StateLoad
-            | Cause::MaxPollInterval
-            | Cause::SlowProcessing
-            | Cause::NoReadableRecords
-            | Cause::OpenTransaction
-            | Cause::StaleClientMetadata
-            | Cause::ApplicationStalled => false,
-            _ => last.duration_ms >= 2_000,
-        })
+        self.breakdown
+            .last()
+            .filter(|_| !self.resumed)
+            .is_some_and(|last| match last.cause {
+                Cause::MemberSessionTimeout => true,
+                Cause::Rebalance => last.duration_ms >= 30_000,
+                Cause::MemberDown
+                | Cause::StateLoad
+                | Cause::MaxPollInterval
+                | Cause::SlowProcessing
+                | Cause::NoReadableRecords
+                | Cause::OpenTransaction
+                | Cause::StaleClientMetadata
+                | Cause::ApplicationStalled => false,
+                _ => last.duration_ms >= 2_000,
+            })
     }
 }
 
@@ -174,11 +188,15 @@ pub(crate) fn length_ms(during: &Range<i64>) -> i64 {
 }
 
 pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool) -> Vec<&'a T> {
-    rows.iter().filter(|(source, _)| keep(*source)).map(|(_, row)| row).collect()
+    rows.iter()
+        .filter(|(source, _)| keep(*source))
+        .map(|(_, row)| row)
+        .collect()
 }
 
 impl History {
-    /// Keeps the owners, rebalances and commits. Without its fetches, an application would seem to pause between any two commits.
+    /// Keeps the owners, rebalances and commits. Without its fetches, an application would seem to
+    /// pause between any two commits.
     pub(super) fn forget_fetches(&mut self) {
         self.lacks_fetches = true;
         self.pauses.clear();
@@ -198,7 +216,12 @@ impl History {
     }
 
     pub(crate) fn partitions_at(&self, at_us: i64) -> u64 {
-        self.owners.len().saturating_sub(self.new_partitions_us.iter().filter(|(added, _)| added.at_us > at_us).count()) as u64
+        self.owners.len().saturating_sub(
+            self.new_partitions_us
+                .iter()
+                .filter(|(added, _)| added.at_us > at_us)
+                .count(),
+        ) as u64
     }
 
     pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> GroupTotals {
@@ -207,22 +230,51 @@ impl History {
         let samples = kept(&self.samples, keep);
         let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();
         let max = |of: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(of).max();
-        let anomalies = self.anomalies.as_ref().map(|anomalies| kept(anomalies, keep));
-        let audited = |kind| anomalies.as_ref().map(|all| all.iter().filter(|found| found.kind == kind).map(|found| found.records).sum());
-        let new_partitions_us: Option<Vec<i64>> = kept(&self.new_partitions_us, keep).into_iter().copied().collect();
-        let blocked_us = kept(&self.blocked_us, keep).into_iter().chain(samples.iter().map(|sample| &sample.blocked_us));
+        let anomalies = self
+            .anomalies
+            .as_ref()
+            .map(|anomalies| kept(anomalies, keep));
+        let audited = |kind| {
+            anomalies.as_ref().map(|all| {
+                all.iter()
+                    .filter(|found| found.kind == kind)
+                    .map(|found| found.records)
+                    .sum()
+            })
+        };
+        let new_partitions_us: Option<Vec<i64>> = kept(&self.new_partitions_us, keep)
+            .into_iter()
+            .copied()
+            .collect();
+        let blocked_us = kept(&self.blocked_us, keep)
+            .into_iter()
+            .chain(samples.iter().map(|sample| &sample.blocked_us));
         GroupTotals {
             rebalances: rebalances.len() as u64,
-            longest_rebalance_ms: rebalances.iter().map(|rebalance| length_ms(&rebalance.during)).max().unwrap_or(0),
+            longest_rebalance_ms: rebalances
+                .iter()
+                .map(|rebalance| length_ms(&rebalance.during))
+                .max()
+                .unwrap_or(0),
             revoked: rebalances.iter().map(|rebalance| rebalance.revoked).sum(),
             moved: rebalances.iter().map(|rebalance| rebalance.moved).sum(),
-            paused_partitions: pauses.iter().map(|pause| &pause.partition).collect_tree::<BTreeSet<_>>().len() as u64,
+            paused_partitions: pauses
+                .iter()
+                .map(|pause| &pause.partition)
+                .collect_tree::<BTreeSet<_>>()
+                .len() as u64,
             paused_at_end: pauses.iter().filter(|pause| !pause.resumed).count() as u64,
-            longest_pause_ms: pauses.iter().map(|pause| length_ms(&pause.during)).max().unwrap_or(0),
+            longest_pause_ms: pauses
+                .iter()
+                .map(|pause| length_ms(&pause.during))
+                .max()
+                .unwrap_or(0),
             catch_up_ms: self.catch_up_us(keep).map(millis),
             max_lag: max(|sample| sample.lag),
             max_committed_lag: max(|sample| sample.committed_lag),
-            new_partition_ms: new_partitions_us.and_then(|all| all.into_iter().max()).map(millis),
+            new_partition_ms: new_partitions_us
+                .and_then(|all| all.into_iter().max())
+                .map(millis),
             longest_blocked_ms: blocked_us.copied().max().map_or(0, millis),
             follower_partitions: max(|sample| sample.from_followers),
             commits: sum(|sample| sample.commits),
@@ -238,22 +290,42 @@ impl History {
         }
     }
 
-    /// The longest time from the end of a step's pauses to baseline lag. Waiting behind a backlog is part of catching up.
+    /// The longest time from the end of a step's pauses to baseline lag. Waiting behind a backlog
+    /// is part of catching up.
     fn catch_up_us(&self, keep: &dyn Fn(Source) -> bool) -> Option<i64> {
         // An overloaded group falls behind without any pause.
-        let last_us = self.samples.iter().rfind(|(source, sample)| keep(*source) && sample.lag.is_some()).map(|(source, _)| source.at_us);
+        let last_us = self
+            .samples
+            .iter()
+            .rfind(|(source, sample)| keep(*source) && sample.lag.is_some())
+            .map(|(source, _)| source.at_us);
         if self.lacks_fetches || self.caught_up_us.last() < last_us.as_ref() {
             return None;
         }
         let mut resumed_us: BTreeMap<Option<StepNumber>, i64> = BTreeMap::new();
         for (source, pause) in self.pauses.iter().filter(|(source, _)| keep(*source)) {
             pause.resumed.then_some(())?;
-            if let Some(last) = pause.breakdown.iter().rfind(|part| part.cause != Cause::SlowProcessing) {
+            if let Some(last) = pause
+                .breakdown
+                .iter()
+                .rfind(|part| part.cause != Cause::SlowProcessing)
+            {
                 let end_us = (last.start_ms + last.duration_ms) * 1_000;
-                resumed_us.entry(source.step).and_modify(|known_us| *known_us = end_us.max(*known_us)).or_insert(end_us);
+                resumed_us
+                    .entry(source.step)
+                    .and_modify(|known_us| *known_us = end_us.max(*known_us))
+                    .or_insert(end_us);
             }
         }
-        let took = |from_us| Some(self.caught_up_us.get(self.caught_up_us.partition_point(|at_us| *at_us < from_us))? - from_us);
-        resumed_us.into_values().try_fold(0, |longest_us, from_us| Some(took(from_us)?.max(longest_us)))
+        let took = |from_us| {
+            Some(
+                self.caught_up_us
+                    .get(self.caught_up_us.partition_point(|at_us| *at_us < from_us))?
+                    - from_us,
+            )
+        };
+        resumed_us.into_values().try_fold(0, |longest_us, from_us| {
+            Some(took(from_us)?.max(longest_us))
+        })
     }
 }

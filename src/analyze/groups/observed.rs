@@ -1,4 +1,5 @@
-//! Derives an application's consumer group from the wire, in place of a `[[consumer-groups]]` section and the members' reports.
+//! Derives an application's consumer group from the wire, in place of a `[[consumer-groups]]`
+//! section and the members' reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,7 +45,11 @@ pub(super) fn completed(mut group: ConsumerGroup, app: &App) -> ConsumerGroup {
     group.unread = app.work.as_ref().and_then(|work| work.unread);
     group.totals.skipped = app.audit.skipped;
     group.totals.reprocessed = app.audit.reprocessed;
-    group.not_audited =
-        Some(app.audit.not_audited.clone().unwrap_or_else(|| format!("the wire does not show what `{}` processes", app.name)));
+    group.not_audited = Some(
+        app.audit
+            .not_audited
+            .clone()
+            .unwrap_or_else(|| format!("the wire does not show what `{}` processes", app.name)),
+    );
     group
 }

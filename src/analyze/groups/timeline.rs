@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::ids::TopicPartition;
-use crate::record::groups::{Anomaly, CoordinatorView, FinalOffsets, GroupAudit, GroupEvent, MemberFailure, Pause, ProcessState, Sample};
+use crate::record::groups::{
+    Anomaly, CoordinatorView, FinalOffsets, GroupAudit, GroupEvent, MemberFailure, Pause,
+    ProcessState, Sample,
+};
 
 /// The most pauses and waits behind transactions that are kept per group.
 const PAUSES_MAX: usize = 200_000;
 
-/// A member that leaves on shutdown disappears from the coordinator's view within this time of its exit.
+/// A member that leaves on shutdown disappears from the coordinator's view within this time of its
+/// exit.
 const LEAVES_WITHIN_US: i64 = 1_500_000;
 
 #[derive(Clone, Debug, Default)]
@@ -74,10 +78,16 @@ pub(super) struct Timeline {
 }
 
 impl Process {
-    /// Whether it has left its group for the last time in this period, and goes on to exit by itself.
+    /// Whether it has left its group for the last time in this period, and goes on to exit by
+    /// itself.
     pub(super) fn is_exiting(&self, left_within: std::ops::RangeInclusive<i64>) -> bool {
-        let exits_by_itself = self.entered_us(ProcessState::Exited).is_some() && self.entered_us(ProcessState::Stopping).is_none();
-        exits_by_itself && self.leaves.last().is_some_and(|at_us| left_within.contains(at_us))
+        let exits_by_itself = self.entered_us(ProcessState::Exited).is_some()
+            && self.entered_us(ProcessState::Stopping).is_none();
+        exits_by_itself
+            && self
+                .leaves
+                .last()
+                .is_some_and(|at_us| left_within.contains(at_us))
     }
 
     pub(super) fn started_us(&self) -> i64 {
@@ -85,14 +95,23 @@ impl Process {
     }
 
     pub(super) fn entered_us(&self, wanted: ProcessState) -> Option<i64> {
-        self.states.iter().find(|(_, state)| *state == wanted).map(|(at_us, _)| *at_us)
+        self.states
+            .iter()
+            .find(|(_, state)| *state == wanted)
+            .map(|(at_us, _)| *at_us)
     }
 
     /// Since when it has been paused, stopping or gone, if it is at this time.
     pub(super) fn down_since(&self, at_us: i64) -> Option<i64> {
-        let earlier = self.states.iter().rev().skip_while(|(since_us, _)| *since_us > at_us);
+        let earlier = self
+            .states
+            .iter()
+            .rev()
+            .skip_while(|(since_us, _)| *since_us > at_us);
         earlier
-            .take_while(|(_, state)| !matches!(state, ProcessState::Starting | ProcessState::Running))
+            .take_while(|(_, state)| {
+                !matches!(state, ProcessState::Starting | ProcessState::Running)
+            })
             .last()
             .map(|(since_us, _)| *since_us)
     }
@@ -108,48 +127,88 @@ impl Timeline {
         match event {
             GroupEvent::Formed { group_id } => self.formed = Some((at_us, group_id)),
             GroupEvent::Closing => self.closing_us = Some(at_us),
-            GroupEvent::Process { process, member, state } => {
+            GroupEvent::Process {
+                process,
+                member,
+                state,
+            } => {
                 self.process(process).member = member;
                 self.process(process).states.push((at_us, state));
             }
             GroupEvent::Failed(failure) => self.failures.push((at_us, failure)),
             GroupEvent::Joined { generation, .. } => {
-                self.generations.entry(generation).and_modify(|first_us| *first_us = at_us.min(*first_us)).or_insert(at_us);
+                self.generations
+                    .entry(generation)
+                    .and_modify(|first_us| *first_us = at_us.min(*first_us))
+                    .or_insert(at_us);
             }
-            GroupEvent::Assigned { process, partitions } => {
+            GroupEvent::Assigned {
+                process,
+                partitions,
+            } => {
                 self.process(process);
                 for partition in partitions {
-                    self.ownerships.entry(partition).or_default().push(Ownership { process, from_us: at_us, revoked_us: None });
+                    self.ownerships
+                        .entry(partition)
+                        .or_default()
+                        .push(Ownership {
+                            process,
+                            from_us: at_us,
+                            revoked_us: None,
+                        });
                 }
             }
-            GroupEvent::Revoked { process, partitions } => {
+            GroupEvent::Revoked {
+                process,
+                partitions,
+            } => {
                 for partition in partitions {
-                    if let Some(ownership) =
-                        self.ownerships.get_mut(&partition).and_then(|all| all.iter_mut().rfind(|one| one.process == process))
+                    if let Some(ownership) = self
+                        .ownerships
+                        .get_mut(&partition)
+                        .and_then(|all| all.iter_mut().rfind(|one| one.process == process))
                     {
                         ownership.revoked_us.get_or_insert(at_us);
                     }
                 }
             }
-            GroupEvent::StateLoaded { process, for_us } => self.process(process).loads.push(at_us - for_us..at_us),
+            GroupEvent::StateLoaded { process, for_us } => {
+                self.process(process).loads.push(at_us - for_us..at_us)
+            }
             GroupEvent::SlowCommit { process, for_us } => {
                 // A commit in progress is reported again with every heartbeat.
                 let commits = &mut self.process(process).slow_commits;
-                let from_us = commits.pop_if(|last| last.end > at_us - for_us).map_or(at_us - for_us, |last| last.start);
+                let from_us = commits
+                    .pop_if(|last| last.end > at_us - for_us)
+                    .map_or(at_us - for_us, |last| last.start);
                 commits.push(from_us..at_us);
             }
-            GroupEvent::SessionExpired { process, for_us } => self.process(process).expiries.push(at_us - for_us..at_us),
+            GroupEvent::SessionExpired { process, for_us } => {
+                self.process(process).expiries.push(at_us - for_us..at_us)
+            }
             GroupEvent::PollTimeout { process } => self.process(process).poll_timeouts.push(at_us),
             GroupEvent::Left { process } => self.process(process).leaves.push(at_us),
             GroupEvent::Coordinator { .. } if self.closing_us.is_some() => {}
-            GroupEvent::Coordinator { for_us, view } => self.add_view_change(ViewChange { within: at_us - for_us..at_us, view }),
+            GroupEvent::Coordinator { for_us, view } => self.add_view_change(ViewChange {
+                within: at_us - for_us..at_us,
+                view,
+            }),
             GroupEvent::Sample(sample) => self.samples.push((at_us, sample)),
-            GroupEvent::Pause(_) | GroupEvent::Blocked { .. } if self.pauses.len() + self.blocked.len() >= PAUSES_MAX => self.dropped += 1,
+            GroupEvent::Pause(_) | GroupEvent::Blocked { .. }
+                if self.pauses.len() + self.blocked.len() >= PAUSES_MAX =>
+            {
+                self.dropped += 1
+            }
             // A pause is recorded again when a reordered record shows that it began earlier.
-            GroupEvent::Pause(pause) => match self.last_pauses.get(&pause.partition).filter(|index| self.pauses[**index].0 == at_us) {
+            GroupEvent::Pause(pause) => match self
+                .last_pauses
+                .get(&pause.partition)
+                .filter(|index| self.pauses[**index].0 == at_us)
+            {
                 Some(index) => self.pauses[*index].1 = pause,
                 None => {
-                    self.last_pauses.insert(pause.partition.clone(), self.pauses.len());
+                    self.last_pauses
+                        .insert(pause.partition.clone(), self.pauses.len());
                     self.pauses.push((at_us, pause));
                 }
             },
@@ -157,7 +216,9 @@ impl Timeline {
             GroupEvent::PartitionAdded { partition } => {
                 self.added.insert(partition, (at_us, None));
             }
-            GroupEvent::FirstConsumed { partition } => self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us),
+            GroupEvent::FirstConsumed { partition } => {
+                self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us)
+            }
             GroupEvent::FinalOffsets { partitions } => self.offsets = partitions,
             GroupEvent::Anomaly(anomaly) => self.anomalies.push(anomaly),
             GroupEvent::Audited(audit) => self.audit = Some(audit),
@@ -172,7 +233,13 @@ impl Timeline {
     fn add_view_change(&mut self, change: ViewChange) {
         if let Some(view) = &change.view {
             for (number, process) in &mut self.processes {
-                match (process.listed.last_mut().filter(|listed| listed.end == i64::MAX), view.processes.contains(number)) {
+                match (
+                    process
+                        .listed
+                        .last_mut()
+                        .filter(|listed| listed.end == i64::MAX),
+                    view.processes.contains(number),
+                ) {
                     (None, true) => process.listed.push(change.within.end..i64::MAX),
                     (Some(listed), false) => listed.end = change.within.end,
                     _ => {}
@@ -185,34 +252,69 @@ impl Timeline {
     /// From the group's formation until its members are stopped.
     pub(super) fn measured(&self) -> Range<i64> {
         let from_us = self.formed.as_ref().map_or(0, |(at_us, _)| *at_us);
-        from_us..self.closing_us.or(self.samples.last().map(|(at_us, _)| *at_us)).unwrap_or(from_us)
+        from_us
+            ..self
+                .closing_us
+                .or(self.samples.last().map(|(at_us, _)| *at_us))
+                .unwrap_or(from_us)
     }
 
     /// `None`: the coordinator was unavailable.
     pub(super) fn view(&self, at_us: i64) -> Option<&CoordinatorView> {
-        self.view_changes[..self.view_changes.partition_point(|change| change.within.end <= at_us)].last()?.view.as_ref()
+        self.view_changes[..self
+            .view_changes
+            .partition_point(|change| change.within.end <= at_us)]
+            .last()?
+            .view
+            .as_ref()
     }
 
     pub(super) fn has_running_member(&self, at_us: i64) -> bool {
         self.processes.values().any(|process| {
-            process.entered_us(ProcessState::Running).is_some_and(|since_us| since_us <= at_us) && process.down_since(at_us).is_none()
+            process
+                .entered_us(ProcessState::Running)
+                .is_some_and(|since_us| since_us <= at_us)
+                && process.down_since(at_us).is_none()
         })
     }
 
     /// How a period in the coordinator's view ended, or will end.
-    pub(super) fn departure(&self, process: &Process, listed: &Range<i64>, is_static: bool) -> Departure {
+    pub(super) fn departure(
+        &self,
+        process: &Process,
+        listed: &Range<i64>,
+        is_static: bool,
+    ) -> Departure {
         // librdkafka reports a poll timeout only when it is polled again.
-        let returned_us = process.listed.iter().map(|next| next.start).find(|start_us| *start_us >= listed.end).unwrap_or(i64::MAX);
-        let is_successor = |other: &Process| other.member == process.member && other.listed.iter().any(|next| next.start == listed.end);
-        let exit_us = process.entered_us(ProcessState::Exited).map_or(i64::MAX, |at_us| at_us + LEAVES_WITHIN_US);
+        let returned_us = process
+            .listed
+            .iter()
+            .map(|next| next.start)
+            .find(|start_us| *start_us >= listed.end)
+            .unwrap_or(i64::MAX);
+        let is_successor = |other: &Process| {
+            other.member == process.member
+                && other.listed.iter().any(|next| next.start == listed.end)
+        };
+        let exit_us = process
+            .entered_us(ProcessState::Exited)
+            .map_or(i64::MAX, |at_us| at_us + LEAVES_WITHIN_US);
         if is_static && self.processes.values().any(is_successor) {
             Departure::Replaced
-        } else if process.entered_us(ProcessState::Stopping).is_some_and(|at_us| (at_us..exit_us).contains(&listed.end))
-            || process.leaves.iter().any(|at_us| (listed.start..=listed.end).contains(at_us))
+        } else if process
+            .entered_us(ProcessState::Stopping)
+            .is_some_and(|at_us| (at_us..exit_us).contains(&listed.end))
+            || process
+                .leaves
+                .iter()
+                .any(|at_us| (listed.start..=listed.end).contains(at_us))
         {
             Departure::Left
         } else if process.down_since(listed.end).is_none()
-            && process.poll_timeouts.iter().any(|at_us| (listed.start..=returned_us).contains(at_us))
+            && process
+                .poll_timeouts
+                .iter()
+                .any(|at_us| (listed.start..=returned_us).contains(at_us))
         {
             Departure::PollTimeout
         } else {

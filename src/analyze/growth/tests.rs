@@ -33,15 +33,30 @@ fn each_group_has_its_own_discovery_time_and_reason() {
         let findings = findings(&grown(target));
         let fast = &findings[0];
         let slow = &findings[1];
-        assert_eq!((fast.from, fast.to, fast.producers, fast.never), (Some(3), 6, 2, 0), "{target}");
+        assert_eq!(
+            (fast.from, fast.to, fast.producers, fast.never),
+            (Some(3), 6, 2, 0),
+            "{target}"
+        );
         let cached = fast.cached_ms.unwrap();
-        assert_eq!((cached.min, cached.max), (0, 4_000), "the first cache knew before the step was observed");
+        assert_eq!(
+            (cached.min, cached.max),
+            (0, 4_000),
+            "the first cache knew before the step was observed"
+        );
         assert_eq!(fast.by_reason, BTreeMap::from([("age".to_owned(), 2)]));
         let first_use = fast.first_use_ms.unwrap();
-        assert_eq!((first_use.min, first_use.max), (105, 755), "partition 2 is not a new one");
+        assert_eq!(
+            (first_use.min, first_use.max),
+            (105, 755),
+            "partition 2 is not a new one"
+        );
         assert_eq!(non_periodic(fast), 0);
         assert_eq!((slow.producers, slow.never), (2, 1));
-        assert_eq!((non_periodic(slow), &slow.by_reason), (1, &BTreeMap::from([("disconnect".to_owned(), 1)])));
+        assert_eq!(
+            (non_periodic(slow), &slow.by_reason),
+            (1, &BTreeMap::from([("disconnect".to_owned(), 1)]))
+        );
     }
 }
 

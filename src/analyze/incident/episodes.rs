@@ -33,7 +33,8 @@ impl Episode {
         matches!(self.first.effect, Effect::Fault(_)) && self.first.subject.members().is_none()
     }
 
-    /// A degraded link or node can stall clients at any time. The cluster settles without a node that is down.
+    /// A degraded link or node can stall clients at any time. The cluster settles without a node
+    /// that is down.
     pub(super) fn is_degradation(&self) -> bool {
         self.first.effect == Effect::Fault(NodeEffect::Unchanged)
     }
@@ -47,18 +48,33 @@ impl Episode {
         if let Some(kind) = Detected::named(action) {
             let what = match kind {
                 Detected::LeaderMove => kind.describe(target),
-                Detected::Down if self.end_us.is_some() => format!("broker{plural} {nodes} restart"),
+                Detected::Down if self.end_us.is_some() => {
+                    format!("broker{plural} {nodes} restart")
+                }
                 _ => format!("broker{plural} {nodes} {action}"),
             };
-            return run.and_then(|run| run.time_of_day(self.start_us())).map_or_else(|| what.clone(), |time| format!("{what} at {time}"));
+            return run
+                .and_then(|run| run.time_of_day(self.start_us()))
+                .map_or_else(|| what.clone(), |time| format!("{what} at {time}"));
         }
         if matches!(self.first.subject, Subject::Protocol { .. }) {
             return format!("{action} {}", target.trim_start_matches("all clients: "));
         }
-        if self.nodes.is_empty() || self.first.subject.is_link() || self.first.effect == Effect::AdminChange {
+        if self.nodes.is_empty()
+            || self.first.subject.is_link()
+            || self.first.effect == Effect::AdminChange
+        {
             return format!("{action} {target}").trim_end().to_owned();
         }
-        let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { layers.controller_role() } else { "broker" };
+        let role = if self
+            .nodes
+            .iter()
+            .all(|node| layers.is_controller_only(*node))
+        {
+            layers.controller_role()
+        } else {
+            "broker"
+        };
         format!("{action} {role}{plural} {nodes}")
     }
 
@@ -68,7 +84,9 @@ impl Episode {
             Some(parent) if step.parent == self.first.parent => steps.get(parent),
             _ => None,
         };
-        let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US;
+        let is_simultaneous = |fault: &StepRecord| {
+            fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US
+        };
         parent.is_some_and(|parent| parent.effect != Effect::Group)
             || (!self.is_degradation()
                 && step.subject.members() == self.first.subject.members()
@@ -80,16 +98,27 @@ impl Episode {
         if matches!(step.effect, Effect::Fault(_)) {
             self.unrepaired.push(step.clone());
         }
-        self.end_us = self.unrepaired.is_empty().then(|| step.observed_us.or(step.acknowledged_us).unwrap_or(step.requested_us));
+        self.end_us = self.unrepaired.is_empty().then(|| {
+            step.observed_us
+                .or(step.acknowledged_us)
+                .unwrap_or(step.requested_us)
+        });
     }
 }
 
 /// The episodes of a run, in order. A repair without a fault is an episode of its own.
 pub(super) fn from_steps(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
-    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.get(window.step)?))) {
+    for (at, step) in windows
+        .iter()
+        .enumerate()
+        .filter_map(|(at, window)| Some((at, steps.get(window.step)?)))
+    {
         let mut has_repaired = false;
-        for episode in episodes.iter_mut().filter(|episode| episode.unrepaired.iter().any(|fault| repairs(step, fault))) {
+        for episode in episodes
+            .iter_mut()
+            .filter(|episode| episode.unrepaired.iter().any(|fault| repairs(step, fault)))
+        {
             episode.unrepaired.retain(|fault| !repairs(step, fault));
             episode.add(at, step);
             has_repaired = true;
@@ -97,8 +126,16 @@ pub(super) fn from_steps(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Epis
         if has_repaired {
             continue;
         }
-        let new = || Episode { first: step.clone(), windows: Vec::new(), nodes: Vec::new(), end_us: None, unrepaired: Vec::new() };
-        let mut episode = episodes.pop_if(|last| last.continues_with(step, steps)).unwrap_or_else(new);
+        let new = || Episode {
+            first: step.clone(),
+            windows: Vec::new(),
+            nodes: Vec::new(),
+            end_us: None,
+            unrepaired: Vec::new(),
+        };
+        let mut episode = episodes
+            .pop_if(|last| last.continues_with(step, steps))
+            .unwrap_or_else(new);
         episode.nodes.extend(&step.nodes);
         episode.add(at, step);
         episodes.push(episode);
@@ -107,10 +144,15 @@ pub(super) fn from_steps(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Epis
 }
 
 fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
-    let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect, fault.effect) else { return false };
-    let covers = |outer: &StepRecord, inner: &StepRecord| inner.nodes.iter().all(|node| outer.nodes.contains(node));
+    let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect, fault.effect) else {
+        return false;
+    };
+    let covers = |outer: &StepRecord, inner: &StepRecord| {
+        inner.nodes.iter().all(|node| outer.nodes.contains(node))
+    };
     let fits = match (restored, broken) {
-        (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
+        (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused)
+        | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
         (NodeEffect::Unchanged, NodeEffect::Unchanged) => step.action == fault.action,
         _ => false,
     };

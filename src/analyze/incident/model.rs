@@ -1,4 +1,5 @@
-//! Incidents as plain values. Field names and codes are an interface: `run.json` and `incidents.csv` hold them.
+//! Incidents as plain values. Field names and codes are an interface: `run.json` and
+//! `incidents.csv` hold them.
 //!
 //! Times are in milliseconds since the start of `steady`.
 
@@ -26,7 +27,8 @@ pub(crate) struct Incident {
     pub(crate) start_ms: i64,
     /// `None`: in force until the end of the run.
     pub(crate) end_ms: Option<i64>,
-    /// The cause with the largest part of the longest outage. The next four fields say where it was.
+    /// The cause with the largest part of the longest outage. The next four fields say where it
+    /// was.
     pub(crate) cause: Cause,
     pub(crate) layer: Option<String>,
     pub(crate) node: Option<i32>,
@@ -37,7 +39,8 @@ pub(crate) struct Incident {
     pub(crate) never_recovered: u64,
     /// Of an outage that spans several incidents, only this incident's share counts.
     pub(crate) longest_outage_ms: i64,
-    /// Single batches were stuck while later ones were acknowledged, so `recovery.csv` has no outage for it.
+    /// Single batches were stuck while later ones were acknowledged, so `recovery.csv` has no
+    /// outage for it.
     pub(crate) is_partial: bool,
     pub(crate) overlap: Option<Overlap>,
     /// Consecutive parts of the longest outage.
@@ -46,16 +49,19 @@ pub(crate) struct Incident {
     #[serde(skip)]
     pub(crate) parts: Parts,
     pub(crate) advice: Vec<Advice>,
-    /// What changed for the client in `group`, and in the cluster. The closest match with the stall comes first.
+    /// What changed for the client in `group`, and in the cluster. The closest match with the stall
+    /// comes first.
     pub(crate) changes: Vec<Change>,
     /// They cover the longest outage, once for each instance. `run.json` has them in `clients`.
     #[serde(skip)]
     pub(crate) wait_states: Vec<WaitState>,
     /// Each affected client, the longest outage first.
     pub(crate) clients: Vec<ClientImpact>,
-    /// The longest pause first. If no producer was affected, the fields above describe the first, and `layer` is [`GROUP_LAYER`].
+    /// The longest pause first. If no producer was affected, the fields above describe the first,
+    /// and `layer` is [`GROUP_LAYER`].
     pub(crate) consumer_groups: Vec<GroupImpact>,
-    /// The incident as each affected application or producer group saw it. `run.json` has this in `clients` and `apps`.
+    /// The incident as each affected application or producer group saw it. `run.json` has this in
+    /// `clients` and `apps`.
     #[serde(skip)]
     pub(crate) by_client: BTreeMap<String, Self>,
     /// For an entry of `by_client`, if one of its outages spans several incidents.
@@ -64,7 +70,8 @@ pub(crate) struct Incident {
     /// For an entry of `by_client`: whether it is an application rather than a group.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
-    /// For an entry of `by_client`: whether it is a group that only writes the input of an application.
+    /// For an entry of `by_client`: whether it is a group that only writes the input of an
+    /// application.
     #[serde(skip)]
     pub(crate) is_feeder: bool,
     /// An application hung, although none of its partitions has an outage.
@@ -84,7 +91,8 @@ pub(crate) struct ClientImpact {
     pub(crate) name: String,
     pub(crate) cause: Cause,
     pub(crate) node: Option<i32>,
-    /// This field and the next two are `None` if it had errors or late records, but no outage was measured.
+    /// This field and the next two are `None` if it had errors or late records, but no outage was
+    /// measured.
     pub(crate) longest_outage_ms: Option<i64>,
     pub(crate) overlap: Option<Overlap>,
     pub(crate) explanation: Option<String>,
@@ -137,20 +145,36 @@ impl Incident {
 
     /// Lost records outweigh any delay.
     pub(crate) fn has_skips(&self) -> bool {
-        self.consumer_groups.iter().any(|impact| self.group.as_ref() == Some(&impact.name) && impact.totals.skipped > Some(0))
+        self.consumer_groups.iter().any(|impact| {
+            self.group.as_ref() == Some(&impact.name) && impact.totals.skipped > Some(0)
+        })
     }
 
     /// The incident as one group saw it: pairs are its partitions, and outages its pauses.
     pub(crate) fn seen_by(&self, impact: &GroupImpact) -> Self {
-        let GroupImpact { name, cause, partition, total_partitions, totals, breakdown, explanation, parts, advice, during, .. } =
-            impact.clone();
+        let GroupImpact {
+            name,
+            cause,
+            partition,
+            total_partitions,
+            totals,
+            breakdown,
+            explanation,
+            parts,
+            advice,
+            during,
+            ..
+        } = impact.clone();
         let client = self.clients.iter().find(|client| client.name == name);
         Self {
             changes: client.map_or_else(Vec::new, |client| client.changes.clone()),
             stall_us: during,
             cause,
             layer: Some(GROUP_LAYER.to_owned()),
-            node: breakdown.iter().find(|part| part.cause == cause).and_then(|part| part.node),
+            node: breakdown
+                .iter()
+                .find(|part| part.cause == cause)
+                .and_then(|part| part.node),
             group: Some(name),
             partition,
             stalled_pairs: totals.paused_partitions,
@@ -166,10 +190,23 @@ impl Incident {
         }
     }
 
-    /// `2/4`. The wire does not show the records that an application would have sent, so its count is a lower bound: `2+/4`.
+    /// `2/4`. The wire does not show the records that an application would have sent, so its count
+    /// is a lower bound: `2+/4`.
     pub(crate) fn stalled_text(&self) -> String {
-        let more = if self.is_of_app && self.stalled_pairs < self.total_pairs { "+" } else { "" };
-        if self.is_hang { "-".to_owned() } else { format!("{}{more}/{}", grouped(self.stalled_pairs), grouped(self.total_pairs)) }
+        let more = if self.is_of_app && self.stalled_pairs < self.total_pairs {
+            "+"
+        } else {
+            ""
+        };
+        if self.is_hang {
+            "-".to_owned()
+        } else {
+            format!(
+                "{}{more}/{}",
+                grouped(self.stalled_pairs),
+                grouped(self.total_pairs)
+            )
+        }
     }
 
     /// Whether the stall lasted until the end of the run.
@@ -182,21 +219,48 @@ impl Incident {
         self.explanation += &self.parts.remark(text);
     }
 
-    /// Rows for a report: the incident as the worst affected application and the worst affected producers saw it; then each affected group.
-    /// Producers that only feed an application have a row if they waited longer than it.
+    /// Rows for a report: the incident as the worst affected application and the worst affected
+    /// producers saw it; then each affected group. Producers that only feed an application have a
+    /// row if they waited longer than it.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Self> {
-        let groups = self.consumer_groups.iter().filter(|impact| !impact.is_of_app).map(|impact| {
-            let is_named = self.named_group.as_ref() == Some(&impact.name);
-            Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
-        });
+        let groups = self
+            .consumer_groups
+            .iter()
+            .filter(|impact| !impact.is_of_app)
+            .map(|impact| {
+                let is_named = self.named_group.as_ref() == Some(&impact.name);
+                Self {
+                    name: if is_named {
+                        self.name.clone()
+                    } else {
+                        format!("{}: {}", impact.name, self.name)
+                    },
+                    ..self.seen_by(impact)
+                }
+            });
         let severity = |view: &Self| (view.is_open(), view.longest_outage_ms);
-        let row = |view: &Self| Self { incident: self.incident, ..view.clone() };
-        let rows = match self.by_client.values().filter(|view| view.is_of_app).max_by_key(|view| severity(view)) {
+        let row = |view: &Self| Self {
+            incident: self.incident,
+            ..view.clone()
+        };
+        let rows = match self
+            .by_client
+            .values()
+            .filter(|view| view.is_of_app)
+            .max_by_key(|view| severity(view))
+        {
             Some(app) => {
-                let producers =
-                    self.by_client.iter().filter(|(_, view)| !view.is_of_app && (!view.is_feeder || severity(view) > severity(app)));
+                let producers = self.by_client.iter().filter(|(_, view)| {
+                    !view.is_of_app && (!view.is_feeder || severity(view) > severity(app))
+                });
                 let worst = producers.max_by_key(|(_, view)| severity(view));
-                [Some(row(app)), worst.map(|(name, view)| Self { name: format!("{name}: {}", self.name), ..row(view) })]
+                [
+                    Some(row(app)),
+                    worst.map(|(name, view)| Self {
+                        name: format!("{name}: {}", self.name),
+                        ..row(view)
+                    }),
+                ]
             }
             None => [(!self.is_of_group()).then(|| self.clone()), None],
         };

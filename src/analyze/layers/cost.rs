@@ -37,7 +37,11 @@ impl ProbeCost {
         {
             self.gave_up.push((second.second, unsettled.clone()));
         }
-        let cpu = if second.fast_ms == 0 { &mut self.quiet } else { &mut self.fast };
+        let cpu = if second.fast_ms == 0 {
+            &mut self.quiet
+        } else {
+            &mut self.fast
+        };
         cpu.seconds += 1;
         cpu.us.add(second.cpu_us, |sum, us| *sum += us);
     }
@@ -51,7 +55,11 @@ impl ProbeCost {
             quiet_cpu_percent: self.quiet.percent(),
             fast_cpu_percent: self.fast.percent(),
             fast_seconds: self.fast.seconds,
-            gave_up: self.gave_up.iter().map(|(second, what)| format!("at {second} s: {what}")).collect(),
+            gave_up: self
+                .gave_up
+                .iter()
+                .map(|(second, what)| format!("at {second} s: {what}"))
+                .collect(),
         })
     }
 }
@@ -63,7 +71,8 @@ impl Cpu {
             return None;
         }
         let us = self.us.get()?;
-        // us / seconds / 10^4 is the percentage, so dividing by 10^3 instead gives tenths of a percent.
+        // us / seconds / 10^4 is the percentage, so dividing by 10^3 instead gives tenths of a
+        // percent.
         let tenths = u32::try_from((us + self.seconds * 500) / (self.seconds * 1_000)).ok()?;
         Some(f64::from(tenths) / 10.0)
     }
@@ -77,7 +86,9 @@ mod tests {
 
     #[test]
     fn cpu_is_reported_separately_for_quiet_and_fast_seconds() {
-        let stream = Sample::new(&[]).probes(0, 10, 20, 12_340, 0).probes(10, 12, 300, 150_000, 900);
+        let stream = Sample::new(&[])
+            .probes(0, 10, 20, 12_340, 0)
+            .probes(10, 12, 300, 150_000, 900);
         let mut cost = ProbeCost::default();
         assert_eq!(cost.finding(), None);
         for timed in &stream.events {
@@ -86,8 +97,22 @@ mod tests {
             }
         }
         let finding = cost.finding().unwrap();
-        assert_eq!((finding.quiet_cpu_percent, finding.fast_cpu_percent, finding.fast_seconds), (Some(1.2), Some(15.0), 2));
-        assert_eq!((finding.requests["Metadata"], finding.request_bytes, finding.response_bytes), (800, 32_000, 320_000));
+        assert_eq!(
+            (
+                finding.quiet_cpu_percent,
+                finding.fast_cpu_percent,
+                finding.fast_seconds
+            ),
+            (Some(1.2), Some(15.0), 2)
+        );
+        assert_eq!(
+            (
+                finding.requests["Metadata"],
+                finding.request_bytes,
+                finding.response_bytes
+            ),
+            (800, 32_000, 320_000)
+        );
         cost.fold(&ProbeSecond::default());
         assert_eq!(cost.finding().unwrap().quiet_cpu_percent, None);
     }

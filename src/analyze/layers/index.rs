@@ -14,7 +14,10 @@ pub(crate) struct Interner<K> {
 
 impl<K> Default for Interner<K> {
     fn default() -> Self {
-        Self { values: Vec::new(), numbers: BTreeMap::new() }
+        Self {
+            values: Vec::new(),
+            numbers: BTreeMap::new(),
+        }
     }
 }
 
@@ -115,13 +118,18 @@ impl<T> ByProducer<T> {
 
     /// A producer's items in the order in which they were added.
     pub(super) fn get(&self, producer: ProducerKey) -> impl Iterator<Item = &T> {
-        self.0.range((producer, 0)..=(producer, u32::MAX)).map(|(_, item)| item)
+        self.0
+            .range((producer, 0)..=(producer, u32::MAX))
+            .map(|(_, item)| item)
     }
 
     /// The producers with items, each once.
     pub(super) fn producers(&self) -> impl Iterator<Item = ProducerKey> {
         let mut previous = None;
-        self.0.keys().map(|(producer, _)| *producer).filter(move |producer| previous.replace(*producer) != Some(*producer))
+        self.0
+            .keys()
+            .map(|(producer, _)| *producer)
+            .filter(move |producer| previous.replace(*producer) != Some(*producer))
     }
 }
 
@@ -136,13 +144,22 @@ pub(crate) struct Index {
 }
 
 impl Index {
-    pub(crate) fn partition_key(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
+    pub(crate) fn partition_key(
+        &mut self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> PartitionKey {
         let topic = self.topics.intern(topic);
         self.partitions.intern(&(topic, partition.0))
     }
 
-    pub(crate) fn find_partition(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
-        self.partitions.find(&(self.topics.find(topic)?, partition.0))
+    pub(crate) fn find_partition(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Option<PartitionKey> {
+        self.partitions
+            .find(&(self.topics.find(topic)?, partition.0))
     }
 
     /// A partition's interned topic and its partition index.
@@ -152,15 +169,23 @@ impl Index {
 
     /// `orders/3`.
     pub(crate) fn partition_name(&self, partition: PartitionKey) -> String {
-        self.topic_and_index(partition).map_or_else(String::new, |(_, index)| format!("{}/{index}", self.topic_name(partition)))
+        self.topic_and_index(partition)
+            .map_or_else(String::new, |(_, index)| {
+                format!("{}/{index}", self.topic_name(partition))
+            })
     }
 
     pub(crate) fn topic_name(&self, partition: PartitionKey) -> &str {
-        self.topic_and_index(partition).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
+        self.topic_and_index(partition)
+            .and_then(|(topic, _)| self.topics.get(topic))
+            .map_or("", TopicName::as_str)
     }
 
     pub(crate) fn producer_key(&mut self, group: &str, producer: ProducerIndex) -> ProducerKey {
-        ProducerKey { group: self.groups.intern(group), producer: producer.0 }
+        ProducerKey {
+            group: self.groups.intern(group),
+            producer: producer.0,
+        }
     }
 
     pub(crate) fn group_name(&self, group: u32) -> &str {
@@ -186,22 +211,36 @@ mod tests {
     #[test]
     fn entries_beyond_the_quota_are_counted() {
         let mut quota = Quota::<2>::default();
-        assert_eq!(([quota.take(), quota.take(), quota.take()], quota.dropped), ([true, true, false], 1));
+        assert_eq!(
+            ([quota.take(), quota.take(), quota.take()], quota.dropped),
+            ([true, true, false], 1)
+        );
     }
 
     #[test]
     fn a_value_keeps_its_number() {
         let mut index = Index::default();
         let orders = TopicName::from("orders");
-        let partitions: Vec<PartitionKey> = [0, 3, 0].map(|partition| index.partition_key(&orders, PartitionIndex(partition))).to_vec();
-        assert_eq!((partitions, index.partition_name(1)), (vec![0, 1, 0], "orders/3".to_owned()));
+        let partitions: Vec<PartitionKey> = [0, 3, 0]
+            .map(|partition| index.partition_key(&orders, PartitionIndex(partition)))
+            .to_vec();
+        assert_eq!(
+            (partitions, index.partition_name(1)),
+            (vec![0, 1, 0], "orders/3".to_owned())
+        );
         assert_eq!(index.find_partition(&orders, PartitionIndex(9)), None);
         let one = index.set(&[BrokerId(3), BrokerId(1)]);
         let other = index.set(&[BrokerId(1), BrokerId(3)]);
-        assert_eq!((one, index.nodes(other)), (other, &[BrokerId(1), BrokerId(3)][..]));
+        assert_eq!(
+            (one, index.nodes(other)),
+            (other, &[BrokerId(1), BrokerId(3)][..])
+        );
         assert_eq!(index.nodes(9), []);
         let producer_key = index.producer_key("steady", ProducerIndex(4));
-        assert_eq!((producer_key.producer, index.group_name(producer_key.group)), (4, "steady"));
+        assert_eq!(
+            (producer_key.producer, index.group_name(producer_key.group)),
+            (4, "steady")
+        );
         assert_eq!(index.reasons.intern("age"), index.reasons.intern("age"));
     }
 }

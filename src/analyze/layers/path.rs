@@ -1,6 +1,8 @@
-//! Divides an outage into segments, each with the observed reason why records were not acknowledged.
+//! Divides an outage into segments, each with the observed reason why records were not
+//! acknowledged.
 //!
-//! Each source gives evidence for the time that it has observed, and `Proof::from_candidates` takes the strongest for each moment:
+//! Each source gives evidence for the time that it has observed, and `Proof::from_candidates` takes
+//! the strongest for each moment:
 //!
 //! - `blocks`: the partition could not accept writes from any client.
 //! - `propagation`: its last change had not reached a broker or the client.
@@ -75,7 +77,15 @@ pub(crate) struct OutageExplainer<'a> {
 impl<'a> OutageExplainer<'a> {
     /// `outages` are indices into the intervals.
     pub(crate) fn new(analysis: &'a Analysis, outages: &[usize]) -> Self {
-        let Analysis { layers, signals, replication, settings, steps, intervals, .. } = analysis;
+        let Analysis {
+            layers,
+            signals,
+            replication,
+            settings,
+            steps,
+            intervals,
+            ..
+        } = analysis;
         let end_us = analysis.end_us();
         let controller_gaps = failures::controller_gaps(layers, settings, steps, end_us);
         let mut this = Self {
@@ -104,10 +114,22 @@ impl<'a> OutageExplainer<'a> {
     pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
         let index = &self.layers.index;
         let pair = interval.pair;
-        let partition = index.find_partition(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
-        let producer_key =
-            ProducerKey { group: index.groups.find(&self.intervals.groups.name(pair.group).to_owned())?, producer: pair.producer };
-        Some(Wait { producer_key, partition, from_us: interval.first_due_us, until_us: interval.first_ok_us })
+        let partition = index.find_partition(
+            &TopicName::from(self.intervals.topics.name(pair.topic)),
+            PartitionIndex(pair.partition),
+        )?;
+        let producer_key = ProducerKey {
+            group: index
+                .groups
+                .find(&self.intervals.groups.name(pair.group).to_owned())?,
+            producer: pair.producer,
+        };
+        Some(Wait {
+            producer_key,
+            partition,
+            from_us: interval.first_due_us,
+            until_us: interval.first_ok_us,
+        })
     }
 
     /// Consecutive parts that cover the whole outage.
@@ -118,39 +140,72 @@ impl<'a> OutageExplainer<'a> {
         let mut candidates = Vec::new();
         if let Some(wait) = wait {
             for segment in self.walk(wait) {
-                candidates.extend(CandidateReason::from_segment(rank_on_path(segment.reason), segment, &outage));
+                candidates.extend(CandidateReason::from_segment(
+                    rank_on_path(segment.reason),
+                    segment,
+                    &outage,
+                ));
             }
             candidates.extend(self.closed_connections(wait, &outage));
         }
         candidates.extend(self.application_candidates(interval, &outage));
-        candidates.extend(self.client_candidates(group, &outage, wait.and_then(|wait| self.last_leader(wait))));
+        candidates.extend(self.client_candidates(
+            group,
+            &outage,
+            wait.and_then(|wait| self.last_leader(wait)),
+        ));
         Proof::from_candidates(&outage, candidates)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
     pub(crate) fn learned_by_age(&self, interval: &OutageInterval) -> bool {
-        let Layers { log, clients, index, .. } = self.layers;
-        let Some(wait) = self.wait(interval) else { return false };
-        let moves = log.changes_of(wait.partition).filter(|change| change.moves_leader());
-        let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.producer_key)?, change, index));
+        let Layers {
+            log,
+            clients,
+            index,
+            ..
+        } = self.layers;
+        let Some(wait) = self.wait(interval) else {
+            return false;
+        };
+        let moves = log
+            .changes_of(wait.partition)
+            .filter(|change| change.moves_leader());
+        let mut learned = moves.filter_map(|change| {
+            clients.learned_by(clients.client_of(wait.producer_key)?, change, index)
+        });
         let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
-        learned.any(|learned| during.contains(&learned.time_us) && learned.reason_name(index) == "age")
+        learned
+            .any(|learned| during.contains(&learned.time_us) && learned.reason_name(index) == "age")
     }
 
-    /// The broker behind an application's only bootstrap address, if it did not respond in any of this time.
+    /// The broker behind an application's only bootstrap address, if it did not respond in any of
+    /// this time.
     pub(crate) fn silent_bootstrap(&self, group: &str, during: &Range<i64>) -> Option<BrokerId> {
         let (node, _) = self.layers.interruptions.only_bootstrap(group)?;
         let silences = self.layers.health.silences(node, during);
-        silences.iter().any(|silence| silence.during.start <= during.start && during.end <= silence.during.end).then_some(node)
+        silences
+            .iter()
+            .any(|silence| silence.during.start <= during.start && during.end <= silence.during.end)
+            .then_some(node)
     }
 
     /// Whether the outage ended when the client's request timeout first expired on a connection.
     pub(crate) fn ended_by_timeout(&self, interval: &OutageInterval) -> bool {
         let clients = &self.layers.clients;
-        let Some((wait, until_us)) = self.wait(interval).zip(interval.first_ok_us) else { return false };
-        let ended = clients.connections_ended(clients.client_of(wait.producer_key).unwrap_or(wait.producer_key), wait.from_us..=until_us);
+        let Some((wait, until_us)) = self.wait(interval).zip(interval.first_ok_us) else {
+            return false;
+        };
+        let ended = clients.connections_ended(
+            clients
+                .client_of(wait.producer_key)
+                .unwrap_or(wait.producer_key),
+            wait.from_us..=until_us,
+        );
         let timeouts = Vec::from_iter(ended.filter(|ended| ended.is_timeout));
-        let last = timeouts.split_last().filter(|(last, _)| until_us - last.time_us <= 2 * delivery::BACKOFF_US);
+        let last = timeouts
+            .split_last()
+            .filter(|(last, _)| until_us - last.time_us <= 2 * delivery::BACKOFF_US);
         last.is_some_and(|(last, earlier)| earlier.iter().all(|timeout| timeout.node != last.node))
     }
 
@@ -160,10 +215,17 @@ impl<'a> OutageExplainer<'a> {
         for (partition, producer_key) in self.layers.clients.pairs_with_errors() {
             for retries in retry_loops(&self.layers.clients, partition, producer_key) {
                 let (from_us, until_us) = retries.during.clone().into_inner();
-                if until_us - from_us - self.stalled_us(producer_key, partition, from_us, until_us) > LOOP_MIN_US {
+                if until_us - from_us - self.stalled_us(producer_key, partition, from_us, until_us)
+                    > LOOP_MIN_US
+                {
                     let group = self.layers.index.group_name(producer_key.group).to_owned();
                     let partition = self.layers.index.partition_name(partition);
-                    stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
+                    stuck.push(StuckBatch {
+                        group,
+                        producer: producer_key.producer,
+                        partition,
+                        retries,
+                    });
                 }
             }
         }
@@ -171,35 +233,63 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// For how long a producer's partition was in an outage between two times.
-    fn stalled_us(&self, producer_key: ProducerKey, partition: PartitionKey, from_us: i64, until_us: i64) -> i64 {
-        let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.partition == partition);
-        waits.map(|wait| (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us)).max(0)).sum()
+    fn stalled_us(
+        &self,
+        producer_key: ProducerKey,
+        partition: PartitionKey,
+        from_us: i64,
+        until_us: i64,
+    ) -> i64 {
+        let waits = self
+            .waits
+            .get(&producer_key)
+            .into_iter()
+            .flatten()
+            .filter(|wait| wait.partition == partition);
+        waits
+            .map(|wait| {
+                (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us))
+                    .max(0)
+            })
+            .sum()
     }
 
     fn blocks(&self, partition: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
         let mut known = self.blocks.borrow_mut();
         Rc::clone(
-            known.entry((partition, needs_followers)).or_insert_with(|| blocks::partition_blocks(self, partition, needs_followers).into()),
+            known
+                .entry((partition, needs_followers))
+                .or_insert_with(|| {
+                    blocks::partition_blocks(self, partition, needs_followers).into()
+                }),
         )
     }
 
     fn needs_followers(&self, group: &str) -> bool {
-        self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group)
+        self.settings.waits_for_followers(group)
+            && !self.layers.interruptions.needs_only_leader(group)
     }
 
     /// The broker that the client had to reach for its outage to end.
     fn last_leader(&self, wait: Wait) -> Option<BrokerId> {
-        self.layers.log.state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?.leader
+        self.layers
+            .log
+            .state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?
+            .leader
     }
 
-    /// Follows a wait from its start to its end. Each moment is explained by a block of the partition, or else by an interruption of the
-    /// application, or else by the propagation of the last change, and finally by the delivery to the leader.
+    /// Follows a wait from its start to its end. Each moment is explained by a block of the
+    /// partition, or else by an interruption of the application, or else by the propagation of the
+    /// last change, and finally by the delivery to the leader.
     fn walk(&self, wait: Wait) -> Vec<OutageSegment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
-        let interruptions =
-            self.layers.interruptions.during_outage((group, wait.producer_key.producer), self.last_leader(wait), &(wait.from_us..end_us));
+        let interruptions = self.layers.interruptions.during_outage(
+            (group, wait.producer_key.producer),
+            self.last_leader(wait),
+            &(wait.from_us..end_us),
+        );
         let blocks = self.blocks(wait.partition, needs_followers);
         let mut walk = Walk {
             explainer: self,
@@ -213,23 +303,40 @@ impl<'a> OutageExplainer<'a> {
             segments: Vec::new(),
         };
         while walk.at_us < end_us {
-            let (past, coming) = blocks.split_at(blocks.partition_point(|block| block.until_us <= walk.at_us));
+            let (past, coming) =
+                blocks.split_at(blocks.partition_point(|block| block.until_us <= walk.at_us));
             walk.limit_us = end_us;
             if let Some(block) = coming.first().filter(|block| block.from_us <= walk.at_us) {
                 walk.advance(block.reason, block.origin, block.until_us);
                 continue;
             }
-            let later = interruptions.iter().map(|(during, _)| during.start).filter(|start_us| *start_us > walk.at_us);
+            let later = interruptions
+                .iter()
+                .map(|(during, _)| during.start)
+                .filter(|start_us| *start_us > walk.at_us);
             if let Some(block) = coming.first() {
                 walk.limit_us = walk.limit_us.min(block.from_us);
             }
             walk.limit_us = later.fold(walk.limit_us, i64::min);
-            if let Some((during, reason)) = interruptions.iter().find(|(during, _)| during.contains(&walk.at_us)) {
-                walk.advance(*reason, Origin::at(None, during.start.max(walk.at_us)), during.end);
+            if let Some((during, reason)) = interruptions
+                .iter()
+                .find(|(during, _)| during.contains(&walk.at_us))
+            {
+                walk.advance(
+                    *reason,
+                    Origin::at(None, during.start.max(walk.at_us)),
+                    during.end,
+                );
                 continue;
             }
-            let changes = self.layers.log.changes_of(wait.partition).filter(|change| change.kind != ChangeKind::Other);
-            let next_change_us = changes.map(|change| change.written.earliest_us()).find(|written_us| *written_us > walk.at_us);
+            let changes = self
+                .layers
+                .log
+                .changes_of(wait.partition)
+                .filter(|change| change.kind != ChangeKind::Other);
+            let next_change_us = changes
+                .map(|change| change.written.earliest_us())
+                .find(|written_us| *written_us > walk.at_us);
             if let Some(next_change_us) = next_change_us {
                 walk.limit_us = walk.limit_us.min(next_change_us);
             }
@@ -240,15 +347,18 @@ impl<'a> OutageExplainer<'a> {
     }
 }
 
-/// The strength of a reason that the walk has found. A reason that is not listed here is only a `PathState`.
+/// The strength of a reason that the walk has found. A reason that is not listed here is only a
+/// `PathState`.
 fn rank_on_path(reason: Reason) -> Rank {
     use Why::*;
     match reason.why {
-        Fenced | NotFenced | ControllerElection | NoMajority | NoController | NoZooKeeper | Electing | NoLeader | Gone | BelowMinIsr
-        | RemovedFromIsr | LogDirectory | Injected(_) | Access(_) => Rank::Blocked,
+        Fenced | NotFenced | ControllerElection | NoMajority | NoController | NoZooKeeper
+        | Electing | NoLeader | Gone | BelowMinIsr | RemovedFromIsr | LogDirectory
+        | Injected(_) | Access(_) => Rank::Blocked,
         Rebalancing => Rank::Rebalancing,
         Unobserved | NotAppended | ProcessDown => Rank::Unobserved,
-        Uncommitted | StaleLeader | NotApplied | InFlight | NotServing | NotRouted | Rejected(_) | OutOfSequence | NotReplicated
+        Uncommitted | StaleLeader | NotApplied | InFlight | NotServing | NotRouted
+        | Rejected(_) | OutOfSequence | NotReplicated
             if !reason.is_wait_state() =>
         {
             Rank::Propagation
@@ -270,7 +380,10 @@ impl Update<'_> {
     }
 
     fn former_leader(self) -> Option<BrokerId> {
-        self.change.before?.leader.filter(|former| Some(*former) != self.change.after.leader)
+        self.change
+            .before?
+            .leader
+            .filter(|former| Some(*former) != self.change.after.leader)
     }
 }
 
@@ -295,8 +408,17 @@ impl Walk<'_> {
     fn advance(&mut self, reason: Reason, origin: Origin, to_us: i64) {
         let until_us = to_us.min(self.limit_us);
         if until_us > self.at_us {
-            let origin = Origin { time_us: origin.time_us.min(self.at_us), ..origin };
-            OutageSegment { reason, origin, from_us: self.at_us, until_us }.append_to(&mut self.segments);
+            let origin = Origin {
+                time_us: origin.time_us.min(self.at_us),
+                ..origin
+            };
+            OutageSegment {
+                reason,
+                origin,
+                from_us: self.at_us,
+                until_us,
+            }
+            .append_to(&mut self.segments);
             self.at_us = until_us;
         }
     }

@@ -1,6 +1,7 @@
 //! The results of the layer analysis as plain values, for the run's findings and `run.json`.
 //!
-//! Field names are an interface: `docs/reference/output.md` lists them. Times are in milliseconds since the start of `steady`.
+//! Field names are an interface: `docs/reference/output.md` lists them. Times are in milliseconds
+//! since the start of `steady`.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,8 @@ pub struct LayerFinding {
     pub(crate) waits: u64,
     /// Those that cannot be explained because their partition was not probed.
     pub(crate) unexplained: u64,
-    /// The bottleneck on the path to the latest first acknowledgement. `None` if no layer took unusually long.
+    /// The bottleneck on the path to the latest first acknowledgement. `None` if no layer took
+    /// unusually long.
     #[serde(rename = "held")]
     pub bottleneck: Option<Bottleneck>,
     /// The bottleneck on the path to the median first acknowledgement of the stalled pairs.
@@ -32,7 +34,8 @@ pub struct LayerFinding {
     pub(crate) bottleneck_median: Option<Bottleneck>,
     /// The layers of the partition that was served last.
     pub waterfall: Option<Waterfall>,
-    /// Each layer's delay since the fault, over all partitions and, for client layers, all producers.
+    /// Each layer's delay since the fault, over all partitions and, for client layers, all
+    /// producers.
     pub(crate) spreads: Vec<LayerSpread>,
     /// Notes such as how long brokers disagreed, or leaders that flapped.
     pub(crate) remarks: Vec<String>,
@@ -74,7 +77,8 @@ pub struct Waterfall {
     pub(crate) last_ack_ms: Option<i64>,
     /// Its stages, each after those that it depends on.
     pub(crate) stages: Vec<StageFinding>,
-    /// The wait for that acknowledgement divided among the layers, in order. Empty if no record waited.
+    /// The wait for that acknowledgement divided among the layers, in order. Empty if no record
+    /// waited.
     pub segments: Vec<SegmentFinding>,
 }
 
@@ -92,9 +96,11 @@ pub(crate) struct StageFinding {
     pub(crate) group: Option<String>,
     /// A description of what was observed.
     pub(crate) what: String,
-    /// A lower bound: the last poll that saw the old state, or the bound of the preceding stage. `None` if there is none.
+    /// A lower bound: the last poll that saw the old state, or the bound of the preceding stage.
+    /// `None` if there is none.
     pub(crate) not_before_ms: Option<i64>,
-    /// The first poll that saw the new state; for a group, when the last producer reached it. `None` if it was not observed.
+    /// The first poll that saw the new state; for a group, when the last producer reached it.
+    /// `None` if it was not observed.
     pub(crate) time_ms: Option<i64>,
     /// It was observed only after a stage that depends on it, so it has that stage's time.
     pub(crate) is_pulled_in: bool,
@@ -104,7 +110,8 @@ pub(crate) struct StageFinding {
     pub(crate) after_ms: Option<Spread>,
     /// For a group: the producers that never reached it.
     pub(crate) never: u64,
-    /// For a client cache: producers by the reason for their Metadata request (`leader_hint`: from a Produce response).
+    /// For a client cache: producers by the reason for their Metadata request (`leader_hint`: from
+    /// a Produce response).
     pub(crate) by_reason: BTreeMap<String, u64>,
     /// For a client cache: producers by the broker from which they learned of the change.
     pub(crate) by_node: BTreeMap<i32, u64>,
@@ -149,12 +156,14 @@ pub(crate) struct ProbeFinding {
     pub(crate) request_bytes: u64,
     /// Bytes received.
     pub(crate) response_bytes: u64,
-    /// CPU in percent of one core, over the seconds without fast polling. `None` if unknown, or if there were no such seconds.
+    /// CPU in percent of one core, over the seconds without fast polling. `None` if unknown, or if
+    /// there were no such seconds.
     pub(crate) quiet_cpu_percent: Option<f64>,
     /// The same over the seconds with fast polling.
     pub(crate) fast_cpu_percent: Option<f64>,
     /// The number of seconds with fast polling.
     pub(crate) fast_seconds: u64,
-    /// What the layers still disagreed on when fast polling timed out, with the time. At most the first ten.
+    /// What the layers still disagreed on when fast polling timed out, with the time. At most the
+    /// first ten.
     pub(crate) gave_up: Vec<String>,
 }

@@ -1,4 +1,5 @@
-//! Batches that an idempotent producer retries without end because the leader has accepted a later sequence number.
+//! Batches that an idempotent producer retries without end because the leader has accepted a later
+//! sequence number.
 
 use std::ops::RangeInclusive;
 
@@ -27,7 +28,12 @@ pub(crate) struct RetryLoop {
 
 impl RetryLoop {
     pub(crate) fn reason(&self) -> Reason {
-        Reason { cause: Cause::SequenceStuck, layer: Layer::Delivery, node: Some(self.node), why: Why::OutOfSequence }
+        Reason {
+            cause: Cause::SequenceStuck,
+            layer: Layer::Delivery,
+            node: Some(self.node),
+            why: Why::OutOfSequence,
+        }
     }
 }
 
@@ -40,19 +46,30 @@ pub(crate) struct StuckBatch {
     pub(crate) retries: RetryLoop,
 }
 
-pub(super) fn retry_loops(clients: &ClientHistory, partition: PartitionKey, producer_key: ProducerKey) -> Vec<RetryLoop> {
-    // With slow responses, each new batch can arrive before the retry of the previous one. The errors look the same, but none is stuck.
+pub(super) fn retry_loops(
+    clients: &ClientHistory,
+    partition: PartitionKey,
+    producer_key: ProducerKey,
+) -> Vec<RetryLoop> {
+    // With slow responses, each new batch can arrive before the retry of the previous one. The
+    // errors look the same, but none is stuck.
     if clients.is_in_order(partition, producer_key) {
         return Vec::new();
     }
     let errors = clients.errors(partition, producer_key, i64::MIN..=i64::MAX);
     let series = errors.chunk_by(|error, next| {
-        (error.code, error.node) == (next.code, next.node) && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
+        (error.code, error.node) == (next.code, next.node)
+            && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
     });
     series
         .filter(|errors| errors.len() >= RETRIES_MIN)
         .map(|errors| (errors[0], errors[errors.len() - 1]))
-        .filter(|(first, last)| first.code == OUT_OF_ORDER && last.time_us - first.time_us > LOOP_MIN_US)
-        .map(|(first, last)| RetryLoop { during: first.time_us..=last.time_us, node: last.node })
+        .filter(|(first, last)| {
+            first.code == OUT_OF_ORDER && last.time_us - first.time_us > LOOP_MIN_US
+        })
+        .map(|(first, last)| RetryLoop {
+            during: first.time_us..=last.time_us,
+            node: last.node,
+        })
         .collect()
 }

@@ -8,7 +8,15 @@ use crate::digits::seconds;
 use crate::ids::{BrokerId, LeaderEpoch};
 
 pub(super) fn nodes(nodes: &[BrokerId]) -> String {
-    if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
+    if nodes.is_empty() {
+        "none".to_owned()
+    } else {
+        nodes
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
 }
 
 pub(crate) fn leader(leader: Option<BrokerId>) -> String {
@@ -17,8 +25,14 @@ pub(crate) fn leader(leader: Option<BrokerId>) -> String {
 
 /// Formats a broker's view of a partition, such as `leader 2, epoch 4`.
 pub(crate) fn describe_leader(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
-    let leader = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    epoch.map_or_else(|| leader.clone(), |epoch| format!("{leader}, epoch {}", epoch.0))
+    let leader = leader.map_or_else(
+        || "no leader".to_owned(),
+        |leader| format!("leader {leader}"),
+    );
+    epoch.map_or_else(
+        || leader.clone(),
+        |epoch| format!("{leader}, epoch {}", epoch.0),
+    )
 }
 
 /// `leader 3, epoch 5`.
@@ -30,7 +44,9 @@ pub(super) fn state(layers: &Layers, change: &PartitionChange) -> String {
     match change.kind {
         ChangeKind::Created => format!("created: {}", leader_and_epoch(change.after)),
         ChangeKind::NewEpoch => leader_and_epoch(change.after),
-        ChangeKind::IsrShrunk | ChangeKind::Other => format!("ISR {}", nodes(layers.index.nodes(change.after.isr))),
+        ChangeKind::IsrShrunk | ChangeKind::Other => {
+            format!("ISR {}", nodes(layers.index.nodes(change.after.isr)))
+        }
     }
 }
 
@@ -39,7 +55,13 @@ pub(super) fn change(layers: &Layers, change: &PartitionChange) -> String {
     let after = change.after;
     match change.before {
         Some(before) if change.kind == ChangeKind::NewEpoch => {
-            format!("leader {} -> {}, epoch {} -> {}", leader(before.leader), leader(after.leader), before.epoch.0, after.epoch.0)
+            format!(
+                "leader {} -> {}, epoch {} -> {}",
+                leader(before.leader),
+                leader(after.leader),
+                before.epoch.0,
+                after.epoch.0
+            )
         }
         Some(before) if change.kind != ChangeKind::Created => {
             let isr = |state: LeaderAndIsr| nodes(layers.index.nodes(state.isr));
@@ -55,7 +77,9 @@ pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
         EventKind::Fenced => "fenced".to_owned(),
         EventKind::Unfenced => "unfenced".to_owned(),
         EventKind::Stopping => "in controlled shutdown".to_owned(),
-        EventKind::Registered { broker_epoch } => format!("registered, broker epoch {broker_epoch}"),
+        EventKind::Registered { broker_epoch } => {
+            format!("registered, broker epoch {broker_epoch}")
+        }
         EventKind::Unregistered => "unregistered".to_owned(),
         EventKind::Elected => "active controller".to_owned(),
         EventKind::TopicRemoved { topic, .. } => format!("topic {topic} deleted"),
@@ -64,13 +88,28 @@ pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
 }
 
 /// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
-pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &Proof, for_us: i64, total_us: i64) -> String {
+pub(super) fn delayed_in(
+    layers: &Layers,
+    path: &ExplainedWait,
+    segment: &Proof,
+    for_us: i64,
+    total_us: i64,
+) -> String {
     let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: {} of {} s{ending}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(total_us))
+    format!(
+        "{}: {} of {} s{ending}",
+        layers.index.partition_name(path.wait.partition),
+        seconds(for_us),
+        seconds(total_us)
+    )
 }
 
 /// A wait that did not end.
 pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> String {
     let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: from {} s to the end of the run{ending}", layers.index.partition_name(path.wait.partition), seconds(segment.from_us))
+    format!(
+        "{}: from {} s to the end of the run{ending}",
+        layers.index.partition_name(path.wait.partition),
+        seconds(segment.from_us)
+    )
 }

@@ -36,22 +36,49 @@ struct Writes {
 
 impl Backlogs {
     pub(super) fn of(plan: &Scenario) -> Self {
-        let waiting = plan.consumers.iter().filter(|consumer| consumer.backlog_records.is_some());
-        Self(waiting.map(|consumer| Course { consumer: consumer.name.clone(), ..Course::default() }).collect())
+        let waiting = plan
+            .consumers
+            .iter()
+            .filter(|consumer| consumer.backlog_records.is_some());
+        Self(
+            waiting
+                .map(|consumer| Course {
+                    consumer: consumer.name.clone(),
+                    ..Course::default()
+                })
+                .collect(),
+        )
     }
 
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
         for course in &mut self.0 {
             match (&timed.event, LoadEvent::of(&timed.event)) {
-                (_, Some(LoadEvent::BacklogStarted { consumer, records })) if *consumer == course.consumer => {
+                (_, Some(LoadEvent::BacklogStarted { consumer, records }))
+                    if *consumer == course.consumer =>
+                {
                     course.started = Some((timed.time_us, *records));
                 }
-                (_, Some(LoadEvent::BacklogDrained { consumer, records, bytes })) if *consumer == course.consumer => {
-                    let drained = |(start_us, _)| Drained { duration_us: timed.time_us - start_us, records: *records, bytes: *bytes };
+                (
+                    _,
+                    Some(LoadEvent::BacklogDrained {
+                        consumer,
+                        records,
+                        bytes,
+                    }),
+                ) if *consumer == course.consumer => {
+                    let drained = |(start_us, _)| Drained {
+                        duration_us: timed.time_us - start_us,
+                        records: *records,
+                        bytes: *bytes,
+                    };
                     course.drained = course.started.map(drained);
                 }
-                (Event::Second(second), _) if second.second >= 0 && parts.is_under_load(second.second) => {
-                    let Some(writes) = course.writes_in(second.second) else { continue };
+                (Event::Second(second), _)
+                    if second.second >= 0 && parts.is_under_load(second.second) =>
+                {
+                    let Some(writes) = course.writes_in(second.second) else {
+                        continue;
+                    };
                     writes.seconds.insert(second.second);
                     writes.records += second.counts.ok;
                     // `Loads` counts a histogram that cannot be merged.
@@ -86,8 +113,14 @@ impl Course {
     /// A second that overlaps the drain belongs to it.
     fn writes_in(&mut self, second: i64) -> Option<&mut Writes> {
         match (self.started, self.drained) {
-            (Some((start_us, _)), Some(drained)) if second * SECOND_US >= start_us + drained.duration_us => None,
-            (Some((start_us, _)), _) if (second + 1) * SECOND_US > start_us => Some(&mut self.during),
+            (Some((start_us, _)), Some(drained))
+                if second * SECOND_US >= start_us + drained.duration_us =>
+            {
+                None
+            }
+            (Some((start_us, _)), _) if (second + 1) * SECOND_US > start_us => {
+                Some(&mut self.during)
+            }
             _ => Some(&mut self.before),
         }
     }
@@ -96,6 +129,9 @@ impl Course {
 impl Writes {
     fn effect(&self) -> Option<ProducerEffect> {
         let records_per_second = self.records as f64 / self.seconds.len() as f64;
-        (!self.seconds.is_empty()).then(|| ProducerEffect { records_per_second, latency: quantiles(self.latencies.as_ref()) })
+        (!self.seconds.is_empty()).then(|| ProducerEffect {
+            records_per_second,
+            latency: quantiles(self.latencies.as_ref()),
+        })
     }
 }

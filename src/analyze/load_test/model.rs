@@ -1,4 +1,5 @@
-//! The results of a load test as plain values. Field names and codes are an interface: `run.json` holds them.
+//! The results of a load test as plain values. Field names and codes are an interface: `run.json`
+//! holds them.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,8 @@ pub(crate) struct LoadTest {
     pub(crate) from_second: i64,
     /// `None` without producers.
     pub(crate) written_per_second: Option<f64>,
-    /// What the slowest set of consumers read. Consumers that wait for a backlog, or that read only some topics, are left out.
+    /// What the slowest set of consumers read. Consumers that wait for a backlog, or that read only
+    /// some topics, are left out.
     pub(crate) read_per_second: Option<f64>,
     /// The mean size of a value, if the plan gives one.
     pub(crate) value_bytes: Option<f64>,
@@ -38,7 +40,8 @@ pub(crate) struct LoadTest {
     pub(crate) written_deviation: Option<f64>,
     /// A response had a throttle time.
     pub(crate) is_throttled: bool,
-    /// The clients were still working off a queue from before the measured time, which raises the rates and the latencies.
+    /// The clients were still working off a queue from before the measured time, which raises the
+    /// rates and the latencies.
     pub(crate) is_catching_up: bool,
     /// The brokers whose metrics were read at least twice.
     #[serde(skip)]
@@ -59,22 +62,33 @@ impl LoadTest {
         let mut why = self.shortfall.clone()?;
         // Their errors are reported separately.
         if self.unacknowledged > 0 {
-            why = format!("in the measured {:.0} s, {}", self.seconds, Self::unacknowledged_text(self.unacknowledged));
+            why = format!(
+                "in the measured {:.0} s, {}",
+                self.seconds,
+                Self::unacknowledged_text(self.unacknowledged)
+            );
         }
         Some(format!("the rate was not sustained: {why}"))
     }
 
     pub(crate) fn describe_lost_brokers(&self) -> Option<String> {
-        self.lost_brokers.iter().map(LostBroker::describe).reduce(|first, next| format!("{first}, and {next}"))
+        self.lost_brokers
+            .iter()
+            .map(LostBroker::describe)
+            .reduce(|first, next| format!("{first}, and {next}"))
     }
 
     /// The records per second that were both written and read.
     pub(crate) fn records_per_second(&self) -> Option<f64> {
-        self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)
+        self.written_per_second
+            .into_iter()
+            .chain(self.read_per_second)
+            .reduce(f64::min)
     }
 }
 
-/// What the cluster's configuration allows, as far as it reports that. Each limit is the lowest of any broker, with its property.
+/// What the cluster's configuration allows, as far as it reports that. Each limit is the lowest of
+/// any broker, with its property.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Allowed {
     pub(crate) batch_bytes: Option<(&'static str, u64)>,
@@ -85,15 +99,26 @@ pub(crate) struct Allowed {
 impl Allowed {
     pub(super) fn of(configuration: &Configuration) -> Self {
         let lowest = |names: [&'static str; 2]| {
-            let values =
-                |name| configuration.properties.iter().filter_map(move |(_, all)| Some((name, all.get(name)?.parse::<u64>().ok()?)));
+            let values = |name| {
+                configuration
+                    .properties
+                    .iter()
+                    .filter_map(move |(_, all)| Some((name, all.get(name)?.parse::<u64>().ok()?)))
+            };
             // A connection limit of 0 has overrides for the addresses that may connect.
-            names.into_iter().flat_map(values).filter(|(_, limit)| *limit > 0).min_by_key(|(_, limit)| *limit)
+            names
+                .into_iter()
+                .flat_map(values)
+                .filter(|(_, limit)| *limit > 0)
+                .min_by_key(|(_, limit)| *limit)
         };
         Self {
             batch_bytes: lowest(["max.message.bytes", "segment.bytes"]),
             connections: lowest(["max.connections.per.ip", "max.connections"]),
-            has_mutation_quota: configuration.quotas.iter().any(|(name, _)| name == "controller_mutation_rate"),
+            has_mutation_quota: configuration
+                .quotas
+                .iter()
+                .any(|(name, _)| name == "controller_mutation_rate"),
         }
     }
 }
@@ -121,7 +146,8 @@ pub(crate) fn is_hot_partition(share: f64, partitions: usize) -> bool {
     share >= 0.5 && share * partitions as f64 >= 2.0
 }
 
-/// One second, or several in a long run: their mean rates, and the highest p99 that any group or worker had in one of them.
+/// One second, or several in a long run: their mean rates, and the highest p99 that any group or
+/// worker had in one of them.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TimePoint {
     pub(crate) second: i64,
@@ -176,7 +202,8 @@ impl LimitKind {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Limit {
     pub(crate) kind: LimitKind,
-    /// The limit was observed, or a run without it was faster. Otherwise it only fits the observations.
+    /// The limit was observed, or a run without it was faster. Otherwise it only fits the
+    /// observations.
     pub(crate) is_confirmed: bool,
     /// Set if the limit is that of one broker.
     pub(crate) broker: Option<BrokerId>,
@@ -184,14 +211,19 @@ pub(crate) struct Limit {
     pub(crate) advice: Option<Advice>,
     /// The assignments of `--set` that lift it.
     pub(crate) changes: Vec<String>,
-    /// The other limits that fit the observations, in order. They apply if another run rules this one out.
+    /// The other limits that fit the observations, in order. They apply if another run rules this
+    /// one out.
     #[serde(skip)]
     pub(crate) alternatives: Vec<Self>,
 }
 
 impl Limit {
     pub(crate) fn sentence(&self) -> String {
-        let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown { "" } else { "probably " };
+        let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown {
+            ""
+        } else {
+            "probably "
+        };
         let label = match (self.kind, self.broker) {
             (LimitKind::Broker, Some(broker)) => format!("broker {broker}"),
             (LimitKind::BrokerCpu, Some(broker)) => format!("the CPU of broker {broker}"),
@@ -205,7 +237,8 @@ impl Limit {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Backlog {
     pub(crate) consumer: String,
-    /// What the topics held when reading began. This and the following are `None` if that never happened.
+    /// What the topics held when reading began. This and the following are `None` if that never
+    /// happened.
     pub(crate) records: Option<u64>,
     pub(crate) start_ms: Option<i64>,
     /// `None` if the consumer had not caught up by the end.

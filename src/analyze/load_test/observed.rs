@@ -22,7 +22,8 @@ pub(super) struct Observed {
     /// The busy ticks and all ticks of each second.
     pub(super) machine: Vec<(u64, u64)>,
     pub(super) brokers: BTreeMap<BrokerId, CpuTime>,
-    /// Of the ApiVersions requests to each broker: their number, and the sum of their round trips in microseconds.
+    /// Of the ApiVersions requests to each broker: their number, and the sum of their round trips
+    /// in microseconds.
     pub(super) round_trips: BTreeMap<BrokerId, (u64, u64)>,
     /// How often the replicas were compared, and how often each broker was behind.
     pub(super) comparisons: u64,
@@ -44,7 +45,10 @@ pub(super) struct CpuTime([(i64, u64); 2]);
 impl CpuTime {
     pub(super) fn cores(self) -> Option<f64> {
         let [(from_us, before_us), (until_us, after_us)] = self.0;
-        Some(after_us.checked_sub(before_us)? as f64 / Some(until_us - from_us).filter(|us| *us > 0)? as f64)
+        Some(
+            after_us.checked_sub(before_us)? as f64
+                / Some(until_us - from_us).filter(|us| *us > 0)? as f64,
+        )
     }
 }
 
@@ -54,7 +58,12 @@ fn add_reading<K: Ord>(all: &mut BTreeMap<K, CpuTime>, key: K, reading: (i64, u6
 
 impl Observed {
     /// `end_to_end` is the decoded histogram of a consumer's second.
-    pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, end_to_end: Option<&LatencyHistogram>) {
+    pub(super) fn fold(
+        &mut self,
+        timed: &TimedEvent,
+        histograms: &Histograms,
+        end_to_end: Option<&LatencyHistogram>,
+    ) {
         // Other folds count a histogram that cannot be merged.
         if let Some(more) = &histograms.response_ok {
             let _ = add(&mut self.latencies, more);
@@ -68,22 +77,57 @@ impl Observed {
                     *self.is_blocked.entry(second.second).or_default() |= *sends > 0;
                 }
             }
-            (Event::Generator(second), _) => add_reading(&mut self.generators, (timed.worker, None), (timed.time_us, second.cpu_us_total)),
+            (Event::Generator(second), _) => add_reading(
+                &mut self.generators,
+                (timed.worker, None),
+                (timed.time_us, second.cpu_us_total),
+            ),
             (Event::ClientProcess(process), _) => {
-                add_reading(&mut self.generators, (timed.worker, Some(process.group.clone())), (timed.time_us, process.cpu_us_total));
+                add_reading(
+                    &mut self.generators,
+                    (timed.worker, Some(process.group.clone())),
+                    (timed.time_us, process.cpu_us_total),
+                );
             }
             (Event::Broker(second), _) => {
-                let reading = second.usage.and_then(|usage| Some((usage.read_at_us, usage.cpu_us_total?)));
+                let reading = second
+                    .usage
+                    .and_then(|usage| Some((usage.read_at_us, usage.cpu_us_total?)));
                 if let Some(reading) = reading {
                     add_reading(&mut self.brokers, second.node, reading);
                 }
             }
-            (_, Some(LoadEvent::Produce { group, second, throttle_ms, requests })) => {
+            (
+                _,
+                Some(LoadEvent::Produce {
+                    group,
+                    second,
+                    throttle_ms,
+                    requests,
+                }),
+            ) => {
                 self.produce_throttle.add(*second, *throttle_ms);
-                self.requests.entry(group.clone()).or_default().add(requests);
+                self.requests
+                    .entry(group.clone())
+                    .or_default()
+                    .add(requests);
             }
-            (_, Some(LoadEvent::Fetch { second, throttle_ms, .. })) => self.fetch_throttle.add(*second, *throttle_ms),
-            (_, Some(LoadEvent::Machine { busy_ticks, all_ticks, .. })) => {
+            (
+                _,
+                Some(LoadEvent::Fetch {
+                    second,
+                    throttle_ms,
+                    ..
+                }),
+            ) => self.fetch_throttle.add(*second, *throttle_ms),
+            (
+                _,
+                Some(LoadEvent::Machine {
+                    busy_ticks,
+                    all_ticks,
+                    ..
+                }),
+            ) => {
                 self.machine.push((*busy_ticks, *all_ticks));
             }
             (_, Some(LoadEvent::RoundTrips { node, times_us, .. })) => {
@@ -107,7 +151,10 @@ impl Observed {
 
     /// The busy share of all cores.
     pub(super) fn machine_use(&self) -> Option<f64> {
-        let (busy, all) = self.machine.iter().fold((0, 0), |sum, second| (sum.0 + second.0, sum.1 + second.1));
+        let (busy, all) = self
+            .machine
+            .iter()
+            .fold((0, 0), |sum, second| (sum.0 + second.0, sum.1 + second.1));
         (all > 0).then(|| busy as f64 / all as f64)
     }
 }
@@ -129,8 +176,17 @@ pub(super) fn second_of(event: &Event) -> Option<i64> {
         (Event::Generator(of), _) => Some(of.second),
         (Event::ClientProcess(of), _) => Some(of.second),
         (Event::Broker(of), _) => Some(of.second),
-        (_, Some(LoadEvent::Produce { second, .. } | LoadEvent::Fetch { second, .. } | LoadEvent::Machine { second, .. })) => Some(*second),
-        (_, Some(LoadEvent::RoundTrips { second, .. } | LoadEvent::Followers { second, .. })) => Some(*second),
+        (
+            _,
+            Some(
+                LoadEvent::Produce { second, .. }
+                | LoadEvent::Fetch { second, .. }
+                | LoadEvent::Machine { second, .. },
+            ),
+        ) => Some(*second),
+        (_, Some(LoadEvent::RoundTrips { second, .. } | LoadEvent::Followers { second, .. })) => {
+            Some(*second)
+        }
         _ => None,
     }
 }

@@ -10,13 +10,24 @@ use crate::model::{Point, Quantile, Stage};
 impl Scope<'_> {
     pub(super) fn first_ack(&self, stage: Stage, point: Point) -> Result<f64, Unknown> {
         let names = self.groups().map(|group| group.name.as_str());
-        self.measured.analysis.first_acks.over(names, stage).map(|spread| float(statistic(spread, point))).ok_or(Unknown::NotSeen)
+        self.measured
+            .analysis
+            .first_acks
+            .over(names, stage)
+            .map(|spread| float(statistic(spread, point)))
+            .ok_or(Unknown::NotSeen)
     }
 
     /// Picks a value from each group's minimum and maximum cached partition count.
-    pub(super) fn cached(&self, pick: fn(&mut dyn Iterator<Item = (u32, u32)>) -> Option<u32>) -> Result<f64, Unknown> {
-        let counts: Option<Vec<(u32, u32)>> = self.groups().map(|group| group.cached_partitions).collect();
-        pick(&mut counts.ok_or(Unknown::NotReported)?.into_iter()).map(f64::from).ok_or(Unknown::NotReported)
+    pub(super) fn cached(
+        &self,
+        pick: fn(&mut dyn Iterator<Item = (u32, u32)>) -> Option<u32>,
+    ) -> Result<f64, Unknown> {
+        let counts: Option<Vec<(u32, u32)>> =
+            self.groups().map(|group| group.cached_partitions).collect();
+        pick(&mut counts.ok_or(Unknown::NotReported)?.into_iter())
+            .map(f64::from)
+            .ok_or(Unknown::NotReported)
     }
 
     pub(super) fn blocked(&self, of: fn(&GroupFinding) -> Option<u64>) -> Result<f64, Unknown> {
@@ -26,12 +37,22 @@ impl Scope<'_> {
 
     /// CPU usage: the mean over nodes, and the peak second.
     pub(super) fn cpu(&self) -> Result<(f64, f64), Unknown> {
-        self.measured.analysis.storm.cpu.over(self.selection()?.parts()?).ok_or(Unknown::NotSeen)
+        self.measured
+            .analysis
+            .storm
+            .cpu
+            .over(self.selection()?.parts()?)
+            .ok_or(Unknown::NotSeen)
     }
 
     pub(super) fn lateness(&self, quantile: Quantile) -> Result<f64, Unknown> {
         self.selection()?;
-        let lateness = self.measured.analysis.generator.lateness(self.window).ok_or(Unknown::NotSeen)?;
+        let lateness = self
+            .measured
+            .analysis
+            .generator
+            .lateness(self.window)
+            .ok_or(Unknown::NotSeen)?;
         quantile_ms(lateness, quantile).ok_or(Unknown::NotSeen)
     }
 }

@@ -43,57 +43,109 @@ impl Scope<'_> {
         }))
     }
 
-    /// The failures that the clients report, and those that the audit or the wire proves. The second kind has no times.
+    /// The failures that the clients report, and those that the audit or the wire proves. The
+    /// second kind has no times.
     fn failed(&self) -> Result<u64, Unknown> {
         let absent = self.indeterminate_absent();
         let dropped = self.dropped_by_apps();
         let is_whole_run = self.is_whole_run()?;
         let reported = match self.totals(Fate::Failed) {
             Err(Unknown::NotReported) if is_whole_run => {
-                return Err(Unknown::AtLeast { count: dropped, why: Unknown::NotReported.to_string() });
+                return Err(Unknown::AtLeast {
+                    count: dropped,
+                    why: Unknown::NotReported.to_string(),
+                });
             }
             reported => reported?,
         };
         if is_whole_run {
-            return self.bounded_by_apps(reported.failed + absent + dropped, App::is_verifiable, |_| true);
+            return self.bounded_by_apps(
+                reported.failed + absent + dropped,
+                App::is_verifiable,
+                |_| true,
+            );
         }
         if dropped > 0 || (absent > 0 && reported.indeterminate > 0) {
-            let why = "further records are not in the log, and it is unknown in which window they failed".to_owned();
-            return Err(Unknown::AtLeast { count: reported.failed, why });
+            let why = "further records are not in the log, and it is unknown in which window they \
+                       failed"
+                .to_owned();
+            return Err(Unknown::AtLeast {
+                count: reported.failed,
+                why,
+            });
         }
         self.bounded_by_apps(reported.failed, App::is_verifiable, |_| true)
     }
 
-    /// A sum is only a lower bound if it has a writing application whose part is unknown, unless a flow checks the same in its outputs.
-    pub(super) fn bounded_by_apps(&self, sum: u64, is_known: fn(&App) -> bool, checks: fn(&FlowResult) -> bool) -> Result<u64, Unknown> {
+    /// A sum is only a lower bound if it has a writing application whose part is unknown, unless a
+    /// flow checks the same in its outputs.
+    pub(super) fn bounded_by_apps(
+        &self,
+        sum: u64,
+        is_known: fn(&App) -> bool,
+        checks: fn(&FlowResult) -> bool,
+    ) -> Result<u64, Unknown> {
         let analysis = self.measured.analysis;
         let mut checked_apps = Vec::new();
-        for flow in analysis.effects.flow_results().iter().filter(|flow| checks(flow)) {
+        for flow in analysis
+            .effects
+            .flow_results()
+            .iter()
+            .filter(|flow| checks(flow))
+        {
             checked_apps.extend(apps_of_flow(flow, analysis.apps.iter()));
         }
-        for app in self.groups().filter_map(|group| analysis.apps.process(&group.name)) {
+        for app in self
+            .groups()
+            .filter_map(|group| analysis.apps.process(&group.name))
+        {
             if app.writes() && !is_known(app) && !checked_apps.contains(&app.name) {
-                let why = format!("`{}` does not report it; give the expectation a `group`, or add a flow that checks it", app.name);
+                let why = format!(
+                    "`{}` does not report it; give the expectation a `group`, or add a flow that \
+                     checks it",
+                    app.name
+                );
                 return Err(Unknown::AtLeast { count: sum, why });
             }
         }
         Ok(sum)
     }
 
-    /// A benchmark does not wait for its last records, so they have not failed. An abort purges those of its transaction, and is counted
-    /// as an abort.
+    /// A benchmark does not wait for its last records, so they have not failed. An abort purges
+    /// those of its transaction, and is counted as an abort.
     fn indeterminate_absent(&self) -> u64 {
         let analysis = self.measured.analysis;
-        let Some(audit) = self.measured.findings.audit.as_ref().filter(|_| analysis.load_test.chosen_end_us().is_none()) else { return 0 };
-        let without_transactions = self.groups().filter(|group| !analysis.groups.transactions.contains_key(&group.name));
-        let with_absent = without_transactions.filter(|group| audit.indeterminate_absent(Some(&group.name)) > Some(0));
-        with_absent.map(|group| analysis.audit.never_written(&group.name, &analysis.deleted_topics())).sum()
+        let Some(audit) = self
+            .measured
+            .findings
+            .audit
+            .as_ref()
+            .filter(|_| analysis.load_test.chosen_end_us().is_none())
+        else {
+            return 0;
+        };
+        let without_transactions = self
+            .groups()
+            .filter(|group| !analysis.groups.transactions.contains_key(&group.name));
+        let with_absent = without_transactions
+            .filter(|group| audit.indeterminate_absent(Some(&group.name)) > Some(0));
+        with_absent
+            .map(|group| {
+                analysis
+                    .audit
+                    .never_written(&group.name, &analysis.deleted_topics())
+            })
+            .sum()
     }
 
     /// Of the applications that do not report their failures.
     fn dropped_by_apps(&self) -> u64 {
-        let apps = self.groups().filter_map(|group| self.measured.analysis.apps.process(&group.name));
-        apps.filter(|app| !app.is_verifiable()).map(App::rejected).sum()
+        let apps = self
+            .groups()
+            .filter_map(|group| self.measured.analysis.apps.process(&group.name));
+        apps.filter(|app| !app.is_verifiable())
+            .map(App::rejected)
+            .sum()
     }
 
     pub(super) fn failed_percent(&self) -> Result<f64, Unknown> {
@@ -103,33 +155,65 @@ impl Scope<'_> {
             return Err(Unknown::NotSeen);
         }
         // A lower bound of the count is none of the percentage.
-        let failed = self.failed().map_err(|unknown| Unknown::NotWhole(unknown.to_string()))?;
+        let failed = self
+            .failed()
+            .map_err(|unknown| Unknown::NotWhole(unknown.to_string()))?;
         Ok(100.0 * count(failed) / count(known + self.dropped_by_apps()))
     }
 
-    /// The definition of throughput: the records that were acknowledged in the window while the load ran, and the length of that time.
+    /// The definition of throughput: the records that were acknowledged in the window while the
+    /// load ran, and the length of that time.
     pub(super) fn throughput(&self) -> Result<Throughput, Unknown> {
         let analysis = self.measured.analysis;
         let is_in = self.selection()?.parts()?;
         let [ended_us, _] = analysis.work_ended_us();
-        let seconds = seconds(analysis.loads.under_load.ranges_us(is_in).map(|range| range.start..range.end.min(ended_us)))?;
-        let mut throughput = Throughput { records: 0, bytes: Some(0), seconds };
+        let seconds = seconds(
+            analysis
+                .loads
+                .under_load
+                .ranges_us(is_in)
+                .map(|range| range.start..range.end.min(ended_us)),
+        )?;
+        let mut throughput = Throughput {
+            records: 0,
+            bytes: Some(0),
+            seconds,
+        };
         let mut loads = self.writers().peekable();
         loads.peek().ok_or(Unknown::NotSeen)?;
         for (name, load) in loads {
-            let records: u64 = load.parts().filter(|(part, _)| is_in(*part)).map(|(_, load)| load.ok_under_load).sum();
-            let value_bytes = analysis.settings.plan.as_ref().and_then(|plan| plan.value_bytes(name));
+            let records: u64 = load
+                .parts()
+                .filter(|(part, _)| is_in(*part))
+                .map(|(_, load)| load.ok_under_load)
+                .sum();
+            let value_bytes = analysis
+                .settings
+                .plan
+                .as_ref()
+                .and_then(|plan| plan.value_bytes(name));
             throughput.records += records;
-            throughput.bytes = throughput.bytes.zip(value_bytes).map(|(sum, each)| sum + records * each as u64);
+            throughput.bytes = throughput
+                .bytes
+                .zip(value_bytes)
+                .map(|(sum, each)| sum + records * each as u64);
         }
         Ok(throughput)
     }
 
-    /// The groups whose throughput is measured. An application's output is not added to the input that feeds it.
+    /// The groups whose throughput is measured. An application's output is not added to the input
+    /// that feeds it.
     fn writers(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
         let has_planned = self.groups().any(|group| group.engine != APP_ENGINE);
-        let groups = self.groups().filter(move |group| self.covers(group.engine == APP_ENGINE, has_planned));
-        groups.filter_map(|group| Some((group.name.as_str(), self.measured.analysis.loads.get(&group.name)?)))
+        let groups = self
+            .groups()
+            .filter(move |group| self.covers(group.engine == APP_ENGINE, has_planned));
+        groups.filter_map(|group| {
+            Some((
+                group.name.as_str(),
+                self.measured.analysis.loads.get(&group.name)?,
+            ))
+        })
     }
 
     pub(super) fn latency(&self, since: Since, quantile: Quantile) -> Result<f64, Unknown> {
@@ -138,15 +222,33 @@ impl Scope<'_> {
             Since::Due => &latencies.response,
             Since::Sent => &latencies.service,
         };
-        latency.as_ref().and_then(|latency| quantile_ms(latency, quantile)).ok_or(Unknown::NotSeen)
+        latency
+            .as_ref()
+            .and_then(|latency| quantile_ms(latency, quantile))
+            .ok_or(Unknown::NotSeen)
     }
 
-    /// The groups that count this outcome. For an application, acknowledgements come from the wire and failures from its own output.
+    /// The groups that count this outcome. For an application, acknowledgements come from the wire
+    /// and failures from its own output.
     fn groups_counting(&self, outcome: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
-        let counts = |app: &App| outcome == Fate::Ok || (outcome == Fate::Failed && app.is_verifiable());
-        let groups: Vec<_> = self.groups().filter(|group| self.measured.analysis.apps.process(&group.name).is_none_or(counts)).collect();
+        let counts =
+            |app: &App| outcome == Fate::Ok || (outcome == Fate::Failed && app.is_verifiable());
+        let groups: Vec<_> = self
+            .groups()
+            .filter(|group| {
+                self.measured
+                    .analysis
+                    .apps
+                    .process(&group.name)
+                    .is_none_or(counts)
+            })
+            .collect();
         if groups.is_empty() {
-            Err(if self.groups().next().is_some() { Unknown::NotReported } else { Unknown::NotSeen })
+            Err(if self.groups().next().is_some() {
+                Unknown::NotReported
+            } else {
+                Unknown::NotSeen
+            })
         } else {
             Ok(groups)
         }
@@ -165,8 +267,14 @@ impl Scope<'_> {
 
     fn totals_of_seconds(&self, outcome: Fate) -> Result<Totals, Unknown> {
         let is_in = self.selection()?.parts()?;
-        let loads = self.groups_counting(outcome)?.into_iter().filter_map(|group| self.measured.analysis.loads.get(&group.name));
-        let mut parts = loads.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).peekable();
+        let loads = self
+            .groups_counting(outcome)?
+            .into_iter()
+            .filter_map(|group| self.measured.analysis.loads.get(&group.name));
+        let mut parts = loads
+            .flat_map(GroupLoad::parts)
+            .filter(|(part, _)| is_in(*part))
+            .peekable();
         parts.peek().ok_or(Unknown::NotSeen)?;
         let mut sum = Totals::default();
         for (_, load) in parts {
@@ -179,12 +287,19 @@ impl Scope<'_> {
         let is_in = self.selection()?.parts()?;
         Ok(self.latencies.get_or_init(|| {
             let loads = || {
-                let groups = self.groups().filter_map(|group| self.measured.analysis.loads.get(&group.name));
-                groups.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).map(|(_, load)| load)
+                let groups = self
+                    .groups()
+                    .filter_map(|group| self.measured.analysis.loads.get(&group.name));
+                groups
+                    .flat_map(GroupLoad::parts)
+                    .filter(|(part, _)| is_in(*part))
+                    .map(|(_, load)| load)
             };
             Latencies {
-                response: merged(loads().filter_map(|load| load.response_ok.as_ref())).map(std::borrow::Cow::into_owned),
-                service: merged(loads().filter_map(|load| load.service_ok.as_ref())).map(std::borrow::Cow::into_owned),
+                response: merged(loads().filter_map(|load| load.response_ok.as_ref()))
+                    .map(std::borrow::Cow::into_owned),
+                service: merged(loads().filter_map(|load| load.service_ok.as_ref()))
+                    .map(std::borrow::Cow::into_owned),
             }
         }))
     }

@@ -1,7 +1,8 @@
 //! Looks up a run's metrics by name, group and window, for expectations and comparisons.
 //!
-//! The names are those of `MetricId`. A value is a number or the reason why it is unknown; unknown is never reported as 0. Per-second
-//! metrics use whole seconds: a second belongs to the last step that was requested in or before it.
+//! The names are those of `MetricId`. A value is a number or the reason why it is unknown; unknown
+//! is never reported as 0. Per-second metrics use whole seconds: a second belongs to the last step
+//! that was requested in or before it.
 
 mod audited;
 mod consumed;
@@ -94,20 +95,32 @@ pub(crate) enum Unknown {
 }
 
 impl Analysis {
-    /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
+    /// Every metric, known or not, for each of its groups and windows. `findings` must come from
+    /// this analysis.
     pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = MetricSource::of(self, findings);
-        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || plan.has_transactional_producers())
+        let has_groups = self
+            .settings
+            .plan
+            .as_ref()
+            .is_some_and(|plan| !plan.groups.is_empty() || plan.has_transactional_producers())
             || !self.consumer_groups().is_empty()
             || !self.groups.transactions.is_empty();
         let has_backlog = !self.load_test.backlogs().is_empty();
         let mut values = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
-            for groups in [Groups::None, Groups::Producers, Groups::Requesters, Groups::Consumers] {
+            for groups in [
+                Groups::None,
+                Groups::Producers,
+                Groups::Requesters,
+                Groups::Consumers,
+            ] {
                 for group in self.group_choices(findings, groups) {
                     let scope = Scope::new(&measured, &window, &selection, group);
-                    let metrics = MetricId::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
+                    let metrics = MetricId::all()
+                        .iter()
+                        .filter(|info| info.groups == groups && info.windows.know(&window));
                     let metrics = metrics.filter(|info| match info.metric {
                         MetricId::Group(_) => has_groups,
                         MetricId::Flow(_) => !self.effects.flow_results().is_empty(),
@@ -115,7 +128,11 @@ impl Analysis {
                         _ => true,
                     });
                     values.extend(metrics.map(|info| MetricValue {
-                        key: MetricKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
+                        key: MetricKey {
+                            metric: info.metric,
+                            group: group.map(str::to_owned),
+                            window: window.clone(),
+                        },
                         value: scope.value(info.metric),
                     }));
                 }
@@ -132,24 +149,65 @@ impl Analysis {
     fn group_choices<'a>(&'a self, findings: &'a Findings, groups: Groups) -> Vec<Option<&'a str>> {
         let names: Vec<&str> = match groups {
             Groups::None => Vec::new(),
-            Groups::Producers => findings.groups.iter().map(|group| group.name.as_str()).collect(),
+            Groups::Producers => findings
+                .groups
+                .iter()
+                .map(|group| group.name.as_str())
+                .collect(),
             Groups::Consumers => {
-                let of_apps = self.consumer_groups().iter().filter(|group| group.is_app).map(|group| group.name.as_str());
-                findings.consumers.iter().map(|consumer| consumer.name.as_str()).chain(of_apps).collect()
+                let of_apps = self
+                    .consumer_groups()
+                    .iter()
+                    .filter(|group| group.is_app)
+                    .map(|group| group.name.as_str());
+                findings
+                    .consumers
+                    .iter()
+                    .map(|consumer| consumer.name.as_str())
+                    .chain(of_apps)
+                    .collect()
             }
             Groups::Requesters => self.storm.clients.names(true).collect(),
         };
-        let has_any = !matches!(groups, Groups::Requesters | Groups::Consumers) || !names.is_empty();
-        has_any.then_some(None).into_iter().chain(names.into_iter().map(Some)).collect()
+        let has_any =
+            !matches!(groups, Groups::Requesters | Groups::Consumers) || !names.is_empty();
+        has_any
+            .then_some(None)
+            .into_iter()
+            .chain(names.into_iter().map(Some))
+            .collect()
     }
 
     fn windows(&self) -> Vec<Window> {
-        let mut windows = vec![Window::WarmUp, Window::Baseline, Window::After, Window::Run, Window::Steps];
-        let numbered = self.steps.steps().filter(|step| step.parent.is_none()).zip(1..);
-        windows.extend(numbered.filter(|(step, _)| step.effect != Effect::Wait).take(STEPS_MAX).map(|(_, number)| Window::Step(number)));
-        let actions: BTreeSet<&str> =
-            self.steps.steps().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect_tree();
-        windows.extend(actions.into_iter().map(|action| Window::Action(action.to_owned())));
+        let mut windows = vec![
+            Window::WarmUp,
+            Window::Baseline,
+            Window::After,
+            Window::Run,
+            Window::Steps,
+        ];
+        let numbered = self
+            .steps
+            .steps()
+            .filter(|step| step.parent.is_none())
+            .zip(1..);
+        windows.extend(
+            numbered
+                .filter(|(step, _)| step.effect != Effect::Wait)
+                .take(STEPS_MAX)
+                .map(|(_, number)| Window::Step(number)),
+        );
+        let actions: BTreeSet<&str> = self
+            .steps
+            .steps()
+            .filter(|step| step.effect != Effect::Wait)
+            .map(|step| step.action.as_str())
+            .collect_tree();
+        windows.extend(
+            actions
+                .into_iter()
+                .map(|action| Window::Action(action.to_owned())),
+        );
         windows
     }
 }

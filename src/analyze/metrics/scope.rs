@@ -1,4 +1,5 @@
-//! Computes metrics for one window and one group. Expensive intermediate results are shared between the metrics.
+//! Computes metrics for one window and one group. Expensive intermediate results are shared between
+//! the metrics.
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -33,11 +34,17 @@ impl<'a> MetricSource<'a> {
         if !info.windows.know(&key.window) {
             return Err(Unknown::Window(key.window.to_string()));
         }
-        if let Some(window) = except.iter().find(|window| !info.windows.can_leave_out(window)) {
+        if let Some(window) = except
+            .iter()
+            .find(|window| !info.windows.can_leave_out(window))
+        {
             return Err(Unknown::Window(window.to_string()));
         }
         if let Some(group) = &key.group
-            && !self.analysis.group_choices(self.findings, info.groups).contains(&Some(group.as_str()))
+            && !self
+                .analysis
+                .group_choices(self.findings, info.groups)
+                .contains(&Some(group.as_str()))
         {
             return Err(Unknown::Group(group.clone()));
         }
@@ -91,9 +98,13 @@ impl<'a> Scope<'a> {
             MetricId::Requests(client_kind, what) => self.requests(client_kind, what),
             MetricId::RequestsByReason(reason) => self.requests_by_reason(reason),
             MetricId::RequestsPerProducerMax => self.per_producer().map(|spread| float(spread.max)),
-            MetricId::RequestsPerProducerMedian => self.per_producer().map(|spread| float(spread.median)),
+            MetricId::RequestsPerProducerMedian => {
+                self.per_producer().map(|spread| float(spread.median))
+            }
             MetricId::RequestsByAgePerProducerMax => self.by_age_per_producer(),
-            MetricId::RequestsPerProducerSecondMax => self.max_over_groups(RequestSource::Producers, |over| over.per_client_second_max),
+            MetricId::RequestsPerProducerSecondMax => {
+                self.max_over_groups(RequestSource::Producers, |over| over.per_client_second_max)
+            }
             MetricId::EndToEnd(quantile) => self.end_to_end(quantile),
             MetricId::ConsumersRecords => self.consumed(),
             MetricId::ConsumersRecordsPerSecond => self.consumed_per_second(),
@@ -105,8 +116,12 @@ impl<'a> Scope<'a> {
             MetricId::GrowthFirstUse(point) => self.growth(point, |growth| growth.first_use_ms),
             MetricId::GrowthNever => self.growth_never(),
             MetricId::FirstAck(stage, point) => self.first_ack(stage, point),
-            MetricId::PartitionsCachedMin => self.cached(|counts| counts.map(|(least, _)| least).min()),
-            MetricId::PartitionsCachedMax => self.cached(|counts| counts.map(|(_, greatest)| greatest).max()),
+            MetricId::PartitionsCachedMin => {
+                self.cached(|counts| counts.map(|(least, _)| least).min())
+            }
+            MetricId::PartitionsCachedMax => {
+                self.cached(|counts| counts.map(|(_, greatest)| greatest).max())
+            }
             MetricId::BlockedMetadata => self.blocked(|group| group.blocked_metadata_ms),
             MetricId::BlockedMemory => self.blocked(|group| group.blocked_memory_ms),
             MetricId::BrokerCpuPercent => self.cpu().map(|(mean, _)| mean),
@@ -121,13 +136,18 @@ impl<'a> Scope<'a> {
         self.selection.as_ref().map_err(Clone::clone)
     }
 
-    /// Whether the scope is the whole run without exceptions. Lifetime totals are then used instead of per-second counts.
+    /// Whether the scope is the whole run without exceptions. Lifetime totals are then used instead
+    /// of per-second counts.
     pub(super) fn is_whole_run(&self) -> Result<bool, Unknown> {
         Ok(*self.window == Window::Run && !self.selection()?.has_exceptions())
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = &'a GroupFinding> {
-        self.measured.findings.groups.iter().filter(|finding| self.group.is_none_or(|name| finding.name == name))
+        self.measured
+            .findings
+            .groups
+            .iter()
+            .filter(|finding| self.group.is_none_or(|name| finding.name == name))
     }
 }
 
@@ -139,12 +159,18 @@ pub(super) fn seconds(ranges_us: impl Iterator<Item = Range<i64>>) -> Result<f64
     }
 }
 
-#[allow(clippy::cast_precision_loss, reason = "counts, bytes and microseconds stay far below 2^53")]
+#[allow(
+    clippy::cast_precision_loss,
+    reason = "counts, bytes and microseconds stay far below 2^53"
+)]
 pub(super) fn count(count: u64) -> f64 {
     count as f64
 }
 
-#[allow(clippy::cast_precision_loss, reason = "milliseconds stay far below 2^53")]
+#[allow(
+    clippy::cast_precision_loss,
+    reason = "milliseconds stay far below 2^53"
+)]
 pub(super) fn float(value: i64) -> f64 {
     value as f64
 }

@@ -29,35 +29,61 @@ impl Selection {
     ///
     /// # Errors
     /// If no step of the window ran, or the whole window is excluded.
-    pub(super) fn of(window: &Window, except: &[Window], steps: &StepLedger, parts: &RunParts) -> Result<Self, Unknown> {
+    pub(super) fn of(
+        window: &Window,
+        except: &[Window],
+        steps: &StepLedger,
+        parts: &RunParts,
+    ) -> Result<Self, Unknown> {
         let whole = parts_of(window, steps);
         if whole.is_empty() && matches!(window, Window::Step(_) | Window::Action(_)) {
             return Err(Unknown::Step(window.to_string()));
         }
-        let excluded: PartSet = except.iter().flat_map(|window| parts_of(window, steps)).collect_tree();
+        let excluded: PartSet = except
+            .iter()
+            .flat_map(|window| parts_of(window, steps))
+            .collect_tree();
         let included = &whole - &excluded;
         if included.is_empty() && !whole.is_empty() {
             return Err(Unknown::NothingLeft);
         }
         let steady_us = parts.steady_us();
         let more_steps = parts.more_steps().collect_tree();
-        Ok(Self { included, excluded, steady_us, more_steps, has_exceptions: !except.is_empty() })
+        Ok(Self {
+            included,
+            excluded,
+            steady_us,
+            more_steps,
+            has_exceptions: !except.is_empty(),
+        })
     }
 
     pub(super) fn has_exceptions(&self) -> bool {
         self.has_exceptions
     }
 
-    /// A predicate for the selected parts of the run. A part shared by several steps is selected only if all of them are.
+    /// A predicate for the selected parts of the run. A part shared by several steps is selected
+    /// only if all of them are.
     ///
     /// # Errors
-    /// If only some of the steps that share a part are selected, because their seconds cannot be separated.
+    /// If only some of the steps that share a part are selected, because their seconds cannot be
+    /// separated.
     pub(super) fn parts(&self) -> Result<impl Fn(RunPart) -> bool + Copy, Unknown> {
-        let shared = self.more_steps.iter().filter(|step| self.contains(**step)).count();
+        let shared = self
+            .more_steps
+            .iter()
+            .filter(|step| self.contains(**step))
+            .count();
         if shared > 0 && shared < self.more_steps.len() {
             return Err(Unknown::TooManySteps);
         }
-        Ok(move |part| if part == RunPart::MoreSteps { shared > 0 } else { self.included.contains(&part) })
+        Ok(move |part| {
+            if part == RunPart::MoreSteps {
+                shared > 0
+            } else {
+                self.included.contains(&part)
+            }
+        })
     }
 
     pub(super) fn contains(&self, step: StepNumber) -> bool {
@@ -78,7 +104,9 @@ impl Selection {
         match step {
             Some(step) => RunPart::Step(step),
             None if first_due_us < 0 => RunPart::Warmup,
-            None if first_due_us < self.steady_us.div_euclid(SECOND_US) * SECOND_US => RunPart::Baseline,
+            None if first_due_us < self.steady_us.div_euclid(SECOND_US) * SECOND_US => {
+                RunPart::Baseline
+            }
             None => RunPart::After,
         }
     }
@@ -87,20 +115,37 @@ impl Selection {
 fn parts_of(window: &Window, steps: &StepLedger) -> PartSet {
     let all = steps.steps().map(|step| RunPart::Step(step.step));
     let with_children = |pick: &dyn Fn(StepNumber) -> bool| {
-        let own_or_above = |step: &StepNumber| std::iter::successors(Some(*step), |step| steps.get(*step)?.parent).any(pick);
-        steps.steps().map(|step| step.step).filter(own_or_above).map(RunPart::Step).collect_tree()
+        let own_or_above = |step: &StepNumber| {
+            std::iter::successors(Some(*step), |step| steps.get(*step)?.parent).any(pick)
+        };
+        steps
+            .steps()
+            .map(|step| step.step)
+            .filter(own_or_above)
+            .map(RunPart::Step)
+            .collect_tree()
     };
     match window {
         Window::WarmUp => [RunPart::Warmup].into(),
         Window::Baseline => [RunPart::Baseline].into(),
         Window::After => all.chain([RunPart::After]).collect_tree(),
-        Window::Run => all.chain([RunPart::Warmup, RunPart::Baseline, RunPart::After]).collect_tree(),
+        Window::Run => all
+            .chain([RunPart::Warmup, RunPart::Baseline, RunPart::After])
+            .collect_tree(),
         Window::Steps => all.collect_tree(),
         Window::Step(number) => {
-            let at = usize::try_from(*number).unwrap_or(usize::MAX).saturating_sub(1);
-            let step = steps.steps().filter(|step| step.parent.is_none()).nth(at).map(|step| step.step);
+            let at = usize::try_from(*number)
+                .unwrap_or(usize::MAX)
+                .saturating_sub(1);
+            let step = steps
+                .steps()
+                .filter(|step| step.parent.is_none())
+                .nth(at)
+                .map(|step| step.step);
             with_children(&|other| Some(other) == step)
         }
-        Window::Action(action) => with_children(&|step| steps.get(step).is_some_and(|step| step.action == *action)),
+        Window::Action(action) => {
+            with_children(&|step| steps.get(step).is_some_and(|step| step.action == *action))
+        }
     }
 }

@@ -18,16 +18,29 @@ fn analysis(stream: &Sample) -> (Analysis, Findings) {
     (analysis, findings)
 }
 
-/// Rows of metric, group (empty for all), window, and the value or part of the reason why it is unknown.
+/// Rows of metric, group (empty for all), window, and the value or part of the reason why it is
+/// unknown.
 fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
     let (analysis, findings) = analysis(stream);
     for (metric, group, window, expected) in table {
         let metric = MetricId::find(metric).unwrap_or_else(|| panic!("no metric {metric}"));
         let group = (!group.is_empty()).then(|| (*group).to_owned());
-        let key = MetricKey { metric, group, window: Window::read(window) };
-        match (MetricSource::of(&analysis, &findings).value_of(&key, &[]), expected) {
-            (Ok(value), Ok(expected)) => assert!((value - expected).abs() < 1e-9, "{key:?}: {value}, not {expected}"),
-            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
+        let key = MetricKey {
+            metric,
+            group,
+            window: Window::read(window),
+        };
+        match (
+            MetricSource::of(&analysis, &findings).value_of(&key, &[]),
+            expected,
+        ) {
+            (Ok(value), Ok(expected)) => assert!(
+                (value - expected).abs() < 1e-9,
+                "{key:?}: {value}, not {expected}"
+            ),
+            (Err(unknown), Err(why)) => {
+                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}")
+            }
             (value, expected) => panic!("{key:?}: {value:?}, not {expected:?}"),
         }
     }
@@ -51,7 +64,13 @@ fn steps() -> Sample {
 fn loaded() -> Sample {
     let failing = |stream: Sample, second: i64, failed: u64| {
         stream.second("steady", second, |metrics| {
-            metrics.counts = Totals { due: 100, sent: 100, ok: 100 - failed, failed, indeterminate: 0 };
+            metrics.counts = Totals {
+                due: 100,
+                sent: 100,
+                ok: 100 - failed,
+                failed,
+                indeterminate: 0,
+            };
         })
     };
     let mut stream = steps();
@@ -89,7 +108,12 @@ fn records_are_counted_by_window_and_group() {
             ("records.failed", "", "kill", Ok(40.0)),
             ("records.failed", "", "start", Ok(20.0)),
             ("records.failed", "", "restart", Ok(30.0)),
-            ("records.failed", "", "pause", Err("no step of the window `pause`")),
+            (
+                "records.failed",
+                "",
+                "pause",
+                Err("no step of the window `pause`"),
+            ),
             ("records.failed", "third", "run", Err("no group `third`")),
             ("records.due", "", "baseline", Ok(2_000.0)),
             ("records.sent", "other", "step 2", Ok(1_000.0)),
@@ -107,41 +131,73 @@ proptest! {
     #[test]
     fn windows_of_the_run_add_up_to_it(
         seconds in proptest::collection::vec(0_u64..50, 40),
-        steps in proptest::collection::btree_map(10_000_i64..35_000, prop_oneof!["kill", "start", "wait"], 0..5),
+        steps in proptest::collection::btree_map(
+            10_000_i64..35_000, prop_oneof!["kill", "start", "wait"], 0..5
+        ),
     ) {
         let mut stream = Sample::new(&[("steady", 1)]);
         let mut steps = steps.into_iter().zip(1..).peekable();
         for (second, failed) in (-2..).zip(&seconds) {
-            while let Some(((at_ms, action), number)) = steps.next_if(|((at_ms, _), _)| *at_ms < (second + 1) * 1_000) {
+            while let Some(((at_ms, action), number)) =
+                steps.next_if(|((at_ms, _), _)| *at_ms < (second + 1) * 1_000)
+            {
                 stream = stream.step(number, &action, "2", at_ms);
             }
             stream = stream.second("steady", second, |metrics| {
                 metrics.histograms.clear();
-                metrics.counts = Totals { due: 50, sent: 50, ok: 50 - failed, failed: *failed, indeterminate: 0 };
+                metrics.counts = Totals {
+                    due: 50,
+                    sent: 50,
+                    ok: 50 - failed,
+                    failed: *failed,
+                    indeterminate: 0,
+                };
             });
         }
         let (analysis, findings) = analysis(&stream.end(38_000));
         let measured = MetricSource::of(&analysis, &findings);
         let value = |window: &Window, except: &[Window]| {
-            let key = MetricKey { metric: MetricId::find("records.failed").unwrap(), group: None, window: window.clone() };
+            let key = MetricKey {
+                metric: MetricId::find("records.failed").unwrap(),
+                group: None,
+                window: window.clone(),
+            };
             measured.value_of(&key, except).unwrap_or(0.0)
         };
         let sum = |windows: &[Window]| windows.iter().map(|window| value(window, &[])).sum::<f64>();
         let (whole, of_steps) = (value(&Window::Run, &[]), value(&Window::Steps, &[]));
         prop_assert_eq!(whole, seconds.iter().sum::<u64>() as f64);
-        prop_assert_eq!(sum(&[Window::WarmUp, Window::Baseline, Window::After]), whole);
+        prop_assert_eq!(
+            sum(&[Window::WarmUp, Window::Baseline, Window::After]),
+            whole
+        );
         let numbered: Vec<Window> = (1..=5).map(Window::Step).collect();
         prop_assert_eq!(sum(&numbered), of_steps);
         prop_assert_eq!(sum(&["kill", "start"].map(Window::read)), of_steps);
         prop_assert_eq!(value(&Window::Run, &[Window::Steps]) + of_steps, whole);
-        prop_assert_eq!(value(&Window::After, &[Window::read("kill")]) + value(&Window::read("kill"), &[]), value(&Window::After, &[]));
+        prop_assert_eq!(
+            value(&Window::After, &[Window::read("kill")]) + value(&Window::read("kill"), &[]),
+            value(&Window::After, &[])
+        );
     }
 }
 
 #[test]
 fn producer_totals_are_used_only_for_the_whole_run() {
-    let totals = Totals { due: 30, sent: 29, ok: 20, failed: 5, indeterminate: 4 };
-    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 20).totals("steady", 0, totals, &[("age", 3), ("start", 1)], 6);
+    let totals = Totals {
+        due: 30,
+        sent: 29,
+        ok: 20,
+        failed: 5,
+        indeterminate: 4,
+    };
+    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 20).totals(
+        "steady",
+        0,
+        totals,
+        &[("age", 3), ("start", 1)],
+        6,
+    );
     check(
         &stream.end(60_000),
         &[
@@ -158,7 +214,12 @@ fn producer_totals_are_used_only_for_the_whole_run() {
             ("metadata-requests.by-no-leader", "", "run", Ok(0.0)),
             ("partitions.cached.min", "", "run", Ok(6.0)),
             ("partitions.cached.max", "", "run", Ok(6.0)),
-            ("partitions.cached.max", "", "baseline", Err("not measured over `baseline`")),
+            (
+                "partitions.cached.max",
+                "",
+                "baseline",
+                Err("not measured over `baseline`"),
+            ),
             ("blocked.metadata", "", "run", Ok(0.0)),
             ("blocked.memory", "", "run", Ok(0.0)),
         ],
@@ -172,11 +233,13 @@ fn latencies_are_those_of_the_windows_seconds() {
     slow.record_n(400_000, 100);
     let mut stream = steps();
     for second in -2..30 {
-        stream = stream.second("other", second, |_| {}).second("steady", second, |metrics| {
-            if second == 13 {
-                metrics.put_histogram("response_ok", &slow).unwrap();
-            }
-        });
+        stream = stream
+            .second("other", second, |_| {})
+            .second("steady", second, |metrics| {
+                if second == 13 {
+                    metrics.put_histogram("response_ok", &slow).unwrap();
+                }
+            });
     }
     let slow_ms = slow.quantile_us(0.5).unwrap() as f64 / 1000.0;
     check(
@@ -195,12 +258,24 @@ fn latencies_are_those_of_the_windows_seconds() {
             ("service.p99.99", "", "warm-up", Ok(3.0)),
         ],
     );
-    let silent = Sample::new(&[("steady", 1)]).second("steady", 1, |metrics| metrics.histograms.clear()).end(5_000);
-    check(&silent, &[("latency.p99", "", "baseline", Err("no samples")), ("latency.p99", "", "after", Err("no samples"))]);
+    let silent = Sample::new(&[("steady", 1)])
+        .second("steady", 1, |metrics| metrics.histograms.clear())
+        .end(5_000);
+    check(
+        &silent,
+        &[
+            ("latency.p99", "", "baseline", Err("no samples")),
+            ("latency.p99", "", "after", Err("no samples")),
+        ],
+    );
 }
 
 fn stalled() -> Sample {
-    let load = (-2..30).fold(steps(), |stream, second| stream.second("steady", second, |_| {}).second("other", second, |_| {}));
+    let load = (-2..30).fold(steps(), |stream, second| {
+        stream
+            .second("steady", second, |_| {})
+            .second("other", second, |_| {})
+    });
     load.gap(Pair("steady", 0, 0), -900, Some(-100))
         .gap(Pair("steady", 0, 0), 4_000, Some(5_000))
         .gap(Pair("steady", 0, 0), 12_010, Some(17_010))
@@ -235,11 +310,23 @@ fn outages_belong_to_steps_or_to_the_time_in_which_they_began() {
             ("outage.hang", "", "step 1", Ok(0.0)),
         ],
     );
-    check(&Sample::new(&[("steady", 1)]).load("steady", -2, 9).end(9_000), &[("outage.max", "", "steps", Ok(0.0))]);
+    check(
+        &Sample::new(&[("steady", 1)])
+            .load("steady", -2, 9)
+            .end(9_000),
+        &[("outage.max", "", "steps", Ok(0.0))],
+    );
 }
 
-/// A stream, a metric, a window, the excluded windows, and the value or part of the reason why it is unknown.
-type Exception<'a> = (&'a Sample, &'a str, &'a str, &'a [&'a str], Result<f64, &'a str>);
+/// A stream, a metric, a window, the excluded windows, and the value or part of the reason why it
+/// is unknown.
+type Exception<'a> = (
+    &'a Sample,
+    &'a str,
+    &'a str,
+    &'a [&'a str],
+    Result<f64, &'a str>,
+);
 
 #[test]
 fn excluded_windows_are_not_counted() {
@@ -247,25 +334,52 @@ fn excluded_windows_are_not_counted() {
     let stalled = stalled();
     let table: [Exception<'_>; 12] = [
         (&loaded, "records.failed", "run", &["step 1"], Ok(36.0)),
-        (&loaded, "records.failed", "run", &["step 1", "warm-up"], Ok(35.0)),
+        (
+            &loaded,
+            "records.failed",
+            "run",
+            &["step 1", "warm-up"],
+            Ok(35.0),
+        ),
         (&loaded, "records.failed", "run", &["steps"], Ok(6.0)),
         (&loaded, "records.failed", "run", &["pause"], Ok(66.0)),
         (&loaded, "records.failed", "after", &["kill"], Ok(23.0)),
         (&loaded, "records.failed", "step 1", &["kill"], Ok(20.0)),
-        (&loaded, "records.failed", "step 1", &["restart"], Err("excludes the whole")),
+        (
+            &loaded,
+            "records.failed",
+            "step 1",
+            &["restart"],
+            Err("excludes the whole"),
+        ),
         // The outage that began at the kill continues through the start.
         (&stalled, "outage.max", "steps", &["step 2"], Ok(5_000.0)),
         (&stalled, "outage.max", "start", &["step 2"], Ok(5_000.0)),
         (&stalled, "outage.max", "start", &["kill"], Ok(0.0)),
         (&stalled, "outage.hang", "run", &["step 2"], Ok(0.0)),
-        (&stalled, "partitions.cached.min", "run", &["step 2"], Err("not measured over `step 2`")),
+        (
+            &stalled,
+            "partitions.cached.min",
+            "run",
+            &["step 2"],
+            Err("not measured over `step 2`"),
+        ),
     ];
     for (stream, metric, window, except, expected) in table {
         let (analysis, findings) = analysis(stream);
-        let key = MetricKey { metric: MetricId::find(metric).unwrap(), group: None, window: Window::read(window) };
+        let key = MetricKey {
+            metric: MetricId::find(metric).unwrap(),
+            group: None,
+            window: Window::read(window),
+        };
         let except: Vec<Window> = except.iter().map(|window| Window::read(window)).collect();
-        match (MetricSource::of(&analysis, &findings).value_of(&key, &except), expected) {
-            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
+        match (
+            MetricSource::of(&analysis, &findings).value_of(&key, &except),
+            expected,
+        ) {
+            (Err(unknown), Err(why)) => {
+                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}")
+            }
             (value, expected) => assert_eq!(value.ok(), expected.ok(), "{key:?} except {except:?}"),
         }
     }
@@ -282,14 +396,22 @@ fn layers_and_growth_are_those_of_steps() {
             ("layer.servable.max", "", "steps", Ok(9_027.0)),
             ("layer.client-cache.max", "steady", "steps", Ok(9_040.0)),
             ("layer.delivery.max", "", "steps", Ok(9_300.0)),
-            ("layer.detected.max", "", "baseline", Err("not measured over `baseline`")),
+            (
+                "layer.detected.max",
+                "",
+                "baseline",
+                Err("not measured over `baseline`"),
+            ),
             ("layer.detected.max", "", "step 2", Err("no step")),
             ("growth.cached.max", "", "steps", Err("no samples")),
             ("growth.never", "", "steps", Err("no samples")),
         ],
     );
-    // The controller notices the kill during the start, so the kill's metrics are those of the partition that waited longest.
-    let started = scenarios::killed().step(2, "start", "2", 14_000).end(40_000);
+    // The controller notices the kill during the start, so the kill's metrics are those of the
+    // partition that waited longest.
+    let started = scenarios::killed()
+        .step(2, "start", "2", 14_000)
+        .end(40_000);
     check(
         &started,
         &[
@@ -332,7 +454,11 @@ fn first_acks_nodes_and_the_generator_have_metrics() {
     };
     let cpu = |second: i64, cpu_ms: u64| {
         move |seen: &mut crate::record::broker_second::BrokerSecond| {
-            seen.usage = Some(Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: Some(cpu_ms * 1_000), ..Usage::default() });
+            seen.usage = Some(Usage {
+                read_at_us: (second + 1) * 1_000_000,
+                cpu_us_total: Some(cpu_ms * 1_000),
+                ..Usage::default()
+            });
         }
     };
     let stream = Sample::new(&[("steady", 2), ("other", 1)])
@@ -359,7 +485,12 @@ fn first_acks_nodes_and_the_generator_have_metrics() {
             ("broker.cpu-percent", "", "baseline", Ok(30.0)),
             ("broker.cpu-percent.max", "", "run", Ok(40.0)),
             ("broker.cpu-percent", "", "after", Err("no samples")),
-            ("broker.cpu-percent", "steady", "run", Err("no group `steady`")),
+            (
+                "broker.cpu-percent",
+                "steady",
+                "run",
+                Err("no group `steady`"),
+            ),
             ("generator.lateness.p99", "", "baseline", Ok(1.0)),
             ("generator.lateness.max", "", "after", Ok(1.0)),
             ("generator.lateness.p50", "", "warm-up", Err("not measured")),
@@ -373,21 +504,43 @@ fn every_metric_is_listed_once_and_matches_its_lookup() {
     let (analysis, findings) = analysis(&stream);
     let metrics = analysis.metrics(&findings);
     let keys = Vec::from_iter(metrics.iter().map(|metric| &metric.key));
-    assert_eq!(BTreeSet::from_iter(keys.iter().map(|key| (key.metric.name(), &key.group, &key.window))).len(), metrics.len());
-    for info in MetricId::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
+    assert_eq!(
+        BTreeSet::from_iter(
+            keys.iter()
+                .map(|key| (key.metric.name(), &key.group, &key.window))
+        )
+        .len(),
+        metrics.len()
+    );
+    for info in MetricId::all()
+        .iter()
+        .filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers))
+    {
         assert_eq!(
-            keys.contains(&&MetricKey { metric: info.metric, group: None, window: info.window.clone() }),
+            keys.contains(&&MetricKey {
+                metric: info.metric,
+                group: None,
+                window: info.window.clone()
+            }),
             !info.name.starts_with("transactions.") && !info.name.starts_with("flow."),
             "{}",
             info.name
         );
     }
     let has = |window: &str| keys.iter().any(|key| key.window == Window::read(window));
-    let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);
+    let listed = [
+        "step 1", "step 2", "kill", "start", "restart", "step 3", "wait",
+    ]
+    .map(has);
     assert_eq!(listed, [true, true, true, true, true, false, false]);
     let measured = MetricSource::of(&analysis, &findings);
     for metric in analysis.metrics(&findings).iter().step_by(7) {
-        assert_eq!(measured.value_of(&metric.key, &[]), metric.value, "{:?}", metric.key);
+        assert_eq!(
+            measured.value_of(&metric.key, &[]),
+            metric.value,
+            "{:?}",
+            metric.key
+        );
     }
 }
 
@@ -396,7 +549,10 @@ fn steps_beyond_the_limit_share_their_seconds() {
     let mut stream = Sample::new(&[("steady", 1)]);
     for step in 1..=60_u32 {
         let at_ms = 10_000 + i64::from(step - 1) * 1_000;
-        stream = stream.step(step, "kill", "2", at_ms).second("steady", 9 + i64::from(step), |_| {});
+        stream =
+            stream
+                .step(step, "kill", "2", at_ms)
+                .second("steady", 9 + i64::from(step), |_| {});
     }
     let too_many = Err("first 50 steps");
     check(

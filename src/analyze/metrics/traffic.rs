@@ -1,4 +1,5 @@
-//! A run's throughput and latency for `run.json`, the summary and the capacity search. They come from the code that computes the metrics.
+//! A run's throughput and latency for `run.json`, the summary and the capacity search. They come
+//! from the code that computes the metrics.
 
 use serde::Serialize;
 
@@ -36,7 +37,8 @@ pub(crate) struct WindowTraffic {
 impl MetricSource<'_> {
     pub(crate) fn traffic(&self) -> Traffic {
         let both = self.traffic_in(&Window::Run, &[Window::WarmUp]);
-        let [baseline, after] = [Window::Baseline, Window::After].map(|window| self.traffic_in(&window, &[]));
+        let [baseline, after] =
+            [Window::Baseline, Window::After].map(|window| self.traffic_in(&window, &[]));
         Traffic {
             records_per_second: both.records_per_second,
             bytes_per_second: both.bytes_per_second,
@@ -56,9 +58,14 @@ impl MetricSource<'_> {
         WindowTraffic {
             seconds: throughput.map(|of| of.seconds),
             records: throughput.map(|of| of.records),
-            records_per_second: throughput.map(|of| (100.0 * of.records_per_second()).round() / 100.0),
-            bytes_per_second: throughput.and_then(|of| Some((count(of.bytes?) / of.seconds).round() as u64)),
-            latency: scope.latencies().ok().and_then(|latencies| quantiles(latencies.response.as_ref())),
+            records_per_second: throughput
+                .map(|of| (100.0 * of.records_per_second()).round() / 100.0),
+            bytes_per_second: throughput
+                .and_then(|of| Some((count(of.bytes?) / of.seconds).round() as u64)),
+            latency: scope
+                .latencies()
+                .ok()
+                .and_then(|latencies| quantiles(latencies.response.as_ref())),
             end_to_end: quantiles(scope.end_to_end_times().as_ref()),
         }
     }

@@ -30,7 +30,8 @@ pub struct OutageMetrics {
     pub outage_ms: Option<Spread>,
     /// This step's share of the outages that it started.
     pub(crate) own_ms: Option<Spread>,
-    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs that recovered.
+    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs
+    /// that recovered.
     pub(crate) request_to_ok_ms: Option<Spread>,
     /// Pairs that had no acknowledgement afterwards.
     pub never_recovered: u64,
@@ -62,30 +63,54 @@ impl PairImpact {
     fn of(step_outage: StepOutage, all: &OutageIntervals, window: Option<&StepWindow>) -> Self {
         let first_ok_us = all.intervals[step_outage.interval].first_ok_us;
         Self {
-            own_us: step_outage.share.filter(|_| !step_outage.began_before).map_or(0, |(from_us, until_us)| until_us - from_us),
+            own_us: step_outage
+                .share
+                .filter(|_| !step_outage.began_before)
+                .map_or(0, |(from_us, until_us)| until_us - from_us),
             outage_us: step_outage.outage_us,
-            to_ok_us: first_ok_us.zip(window).map(|(ok_us, window)| ok_us - window.requested_us),
+            to_ok_us: first_ok_us
+                .zip(window)
+                .map(|(ok_us, window)| ok_us - window.requested_us),
             never: first_ok_us.is_none(),
         }
     }
 
-    /// Merges two, preferring an outage that began with the step to an earlier one, and then the longer outage.
+    /// Merges two, preferring an outage that began with the step to an earlier one, and then the
+    /// longer outage.
     fn or(self, other: Self) -> Self {
-        let more = if (other.own_us, other.outage_us) > (self.own_us, self.outage_us) { other } else { self };
-        Self { outage_us: self.outage_us.max(other.outage_us), never: self.never || other.never, ..more }
+        let more = if (other.own_us, other.outage_us) > (self.own_us, self.outage_us) {
+            other
+        } else {
+            self
+        };
+        Self {
+            outage_us: self.outage_us.max(other.outage_us),
+            never: self.never || other.never,
+            ..more
+        }
     }
 }
 
 /// The effect on each affected pair.
 type Impacts = BTreeMap<Pair, PairImpact>;
 
-/// The windows of one round of a step, such as a kill and its start. A step without children is one round with one window.
+/// The windows of one round of a step, such as a kill and its start. A step without children is one
+/// round with one window.
 type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
 pub(crate) fn report(analysis: &Analysis) -> OutageReport {
-    let Analysis { intervals: all, steps, .. } = analysis;
-    let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
+    let Analysis {
+        intervals: all,
+        steps,
+        ..
+    } = analysis;
+    let Attribution {
+        windows,
+        basis,
+        step_outages,
+        ..
+    } = analysis.attribution();
     let mut report = OutageReport::default();
     let mut by_window = vec![Impacts::new(); windows.len()];
     let mut outside = Impacts::new();
@@ -98,7 +123,10 @@ pub(crate) fn report(analysis: &Analysis) -> OutageReport {
             None => &mut outside,
         };
         let impact = PairImpact::of(*step_outage, all, step_outage.window.map(|at| &windows[at]));
-        for pair in all.affected(std::iter::once(interval.pair), interval.first_ok_us.unwrap_or(i64::MAX)) {
+        for pair in all.affected(
+            std::iter::once(interval.pair),
+            interval.first_ok_us.unwrap_or(i64::MAX),
+        ) {
             merge_into(impacts, pair, impact);
             if impact.never {
                 report.never.entry(pair.group).or_default().insert(pair);
@@ -112,9 +140,20 @@ pub(crate) fn report(analysis: &Analysis) -> OutageReport {
             for (pair, impact) in round.iter().flat_map(|at| &by_window[*at]) {
                 merge_into(&mut affected, *pair, *impact);
             }
-            let is_in_use =
-                |pair, usage| round.iter().any(|at| is_in_use(pair, usage, windows[*at].requested_us..windows[*at].until_us, basis));
-            let unaffected = all.pairs.iter().filter(|(pair, usage)| is_in_use(**pair, **usage) && !affected.contains_key(pair));
+            let is_in_use = |pair, usage| {
+                round.iter().any(|at| {
+                    is_in_use(
+                        pair,
+                        usage,
+                        windows[*at].requested_us..windows[*at].until_us,
+                        basis,
+                    )
+                })
+            };
+            let unaffected = all
+                .pairs
+                .iter()
+                .filter(|(pair, usage)| is_in_use(**pair, **usage) && !affected.contains_key(pair));
             for (pair, _) in unaffected {
                 totals.add_unaffected(*pair);
             }
@@ -132,8 +171,15 @@ fn rounds(steps: &StepLedger, windows: &[StepWindow], step: StepNumber) -> Vec<R
         return vec![vec![at]];
     }
     let mut rounds: BTreeMap<_, Round> = BTreeMap::new();
-    for (at, window) in windows.iter().enumerate().filter(|(_, window)| is_part(steps, window, step)) {
-        rounds.entry((window.parent, window.round)).or_default().push(at);
+    for (at, window) in windows
+        .iter()
+        .enumerate()
+        .filter(|(_, window)| is_part(steps, window, step))
+    {
+        rounds
+            .entry((window.parent, window.round))
+            .or_default()
+            .push(at);
     }
     rounds.into_values().collect()
 }
@@ -170,7 +216,13 @@ impl ImpactsByGroup {
     }
 
     fn metrics(&self, all: &OutageIntervals) -> Vec<OutageMetrics> {
-        let of_group = |(group, GroupImpacts { affected, unaffected }): (&usize, &GroupImpacts)| {
+        let of_group = |(
+            group,
+            GroupImpacts {
+                affected,
+                unaffected,
+            },
+        ): (&usize, &GroupImpacts)| {
             let stalled = || affected.iter().filter(|impact| impact.outage_us > 0);
             let own = affected.iter().filter(|impact| impact.own_us > 0);
             OutageMetrics {
@@ -178,9 +230,19 @@ impl ImpactsByGroup {
                 pairs: (affected.len() + unaffected) as u64,
                 stalled: stalled().count() as u64,
                 began_before: stalled().filter(|impact| impact.own_us == 0).count() as u64,
-                outage_ms: Spread::of(affected.iter().map(|impact| millis(impact.outage_us)).chain(repeat_n(0, *unaffected))),
+                outage_ms: Spread::of(
+                    affected
+                        .iter()
+                        .map(|impact| millis(impact.outage_us))
+                        .chain(repeat_n(0, *unaffected)),
+                ),
                 own_ms: Spread::of(own.map(|impact| millis(impact.own_us))),
-                request_to_ok_ms: Spread::of(affected.iter().filter_map(|impact| impact.to_ok_us).map(millis)),
+                request_to_ok_ms: Spread::of(
+                    affected
+                        .iter()
+                        .filter_map(|impact| impact.to_ok_us)
+                        .map(millis),
+                ),
                 never_recovered: affected.iter().filter(|impact| impact.never).count() as u64,
             }
         };
@@ -188,28 +250,55 @@ impl ImpactsByGroup {
     }
 }
 
-/// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
+/// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a
+/// step did not affect.
 pub(crate) fn rows(analysis: &Analysis, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
     let all = &analysis.intervals;
-    let Attribution { windows, basis, step_outages, .. } = analysis.attribution();
+    let Attribution {
+        windows,
+        basis,
+        step_outages,
+        ..
+    } = analysis.attribution();
     // Steps in order, then the outages that belong to none.
-    (0..windows.len()).map(Some).chain([None]).flat_map(move |at| {
-        let window = at.map(|at| &windows[at]);
-        let of_window = step_outages.iter().filter(|step_outage| step_outage.window == at);
-        let mut listed: Vec<_> = of_window.map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage))).collect();
-        if let Some(window) = window
-            && zeros
-        {
-            let affected = all.affected(listed.iter().map(|(pair, _)| *pair), window.until_us);
-            let unaffected = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(pair));
-            listed.extend(unaffected.map(|pair| (pair, None)));
-        }
-        listed.order_by_key(|(pair, step_outage)| (*pair, step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us)));
-        listed.into_iter().map(move |(pair, step_outage)| row(all, window.map(|window| window.step), pair, step_outage))
-    })
+    (0..windows.len())
+        .map(Some)
+        .chain([None])
+        .flat_map(move |at| {
+            let window = at.map(|at| &windows[at]);
+            let of_window = step_outages
+                .iter()
+                .filter(|step_outage| step_outage.window == at);
+            let mut listed: Vec<_> = of_window
+                .map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage)))
+                .collect();
+            if let Some(window) = window
+                && zeros
+            {
+                let affected = all.affected(listed.iter().map(|(pair, _)| *pair), window.until_us);
+                let unaffected = all
+                    .in_use(window.requested_us, window.until_us, basis)
+                    .filter(|pair| !affected.contains(pair));
+                listed.extend(unaffected.map(|pair| (pair, None)));
+            }
+            listed.order_by_key(|(pair, step_outage)| {
+                (
+                    *pair,
+                    step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us),
+                )
+            });
+            listed.into_iter().map(move |(pair, step_outage)| {
+                row(all, window.map(|window| window.step), pair, step_outage)
+            })
+        })
 }
 
-fn row(all: &OutageIntervals, step: Option<StepNumber>, pair: Pair, outage: Option<&StepOutage>) -> RecoveryRow {
+fn row(
+    all: &OutageIntervals,
+    step: Option<StepNumber>,
+    pair: Pair,
+    outage: Option<&StepOutage>,
+) -> RecoveryRow {
     let interval = outage.map(|outage| &all.intervals[outage.interval]);
     RecoveryRow {
         step,

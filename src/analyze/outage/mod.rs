@@ -1,8 +1,9 @@
 //! Outages: intervals without service, by step, producer and partition.
 //!
-//! An interval runs from the due time of the first record after the last acknowledgement to the next acknowledgement. It is an outage if it
-//! is longer than its group's threshold. It is the *own* outage of the step that caused it (`incident::attribution`), and is also listed at
-//! that step's repair.
+//! An interval runs from the due time of the first record after the last acknowledgement to the
+//! next acknowledgement. It is an outage if it is longer than its group's threshold. It is the
+//! *own* outage of the step that caused it (`incident::attribution`), and is also listed at that
+//! step's repair.
 //!
 //! ```text
 //!            kill 4 s        start 8 s                    service 14 s
@@ -12,7 +13,8 @@
 //!   start:     outage 10 s (began before)        from request to ok  6 s
 //! ```
 //!
-//! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter of [`Event::Gap`] knows the due times.
+//! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter
+//! of [`Event::Gap`] knows the due times.
 
 mod metrics;
 
@@ -85,7 +87,9 @@ pub(crate) struct PairUse {
 
 /// Whether a pair had been used by the end of an interval, and its group still sent at the start.
 fn is_in_use(pair: Pair, usage: PairUse, during_us: Range<i64>, basis: &[GroupBasis]) -> bool {
-    pair.has_partition() && usage.since_us < during_us.end && basis[pair.group].due_until_us > during_us.start
+    pair.has_partition()
+        && usage.since_us < during_us.end
+        && basis[pair.group].due_until_us > during_us.start
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -129,13 +133,29 @@ impl OutageIntervals {
                     self.groups.intern(&group.name);
                 }
             }
-            Event::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
+            Event::PartitionFirstUsed {
+                group,
+                producer,
+                topic,
+                partition,
+                due_us,
+            } => {
                 let pair = self.pair(group, *producer, topic, *partition);
                 self.dropped += u64::from(!self.used(pair, timed.worker, *due_us));
             }
-            Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us } => {
+            Event::Gap {
+                group,
+                producer,
+                topic,
+                partition,
+                last_ok_us,
+                first_due_us,
+                first_error_us,
+                first_ok_us,
+            } => {
                 let pair = self.pair(group, *producer, topic, *partition);
-                let has_capacity = self.used(pair, timed.worker, *first_due_us) && self.intervals.len() < self.capacity;
+                let has_capacity = self.used(pair, timed.worker, *first_due_us)
+                    && self.intervals.len() < self.capacity;
                 if !has_capacity {
                     self.dropped += 1;
                     return;
@@ -152,35 +172,68 @@ impl OutageIntervals {
         }
     }
 
-    /// The indices of the intervals that are outages, ordered by start. Rejections that begin while one of the producer's partitions is
-    /// stalled are a consequence of that outage, not another one.
+    /// The indices of the intervals that are outages, ordered by start. Rejections that begin while
+    /// one of the producer's partitions is stalled are a consequence of that outage, not another
+    /// one.
     pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
-        let during = |at: usize| self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us);
+        let during = |at: usize| {
+            self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us)
+        };
         let pair = |at: usize| self.intervals[at].pair;
-        let long = (0..self.intervals.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
-        let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) = long.partition(|at| pair(*at).has_partition());
+        let long = (0..self.intervals.len())
+            .filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
+        let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) =
+            long.partition(|at| pair(*at).has_partition());
         outages.order_by_key(|at| pair(*at));
         rejected.retain(|own| {
             let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
-            let mut of_topic = later.take_while(|at| Pair { partition: pair(*own).partition, ..pair(**at) } == pair(*own));
+            let mut of_topic = later.take_while(|at| {
+                Pair {
+                    partition: pair(*own).partition,
+                    ..pair(**at)
+                } == pair(*own)
+            });
             let is_open = |at: usize| self.intervals[at].first_ok_us.is_none();
-            !of_topic.any(|at| during(*at).contains(&during(*own).start) && is_open(*at) >= is_open(*own))
+            !of_topic.any(|at| {
+                during(*at).contains(&during(*own).start) && is_open(*at) >= is_open(*own)
+            })
         });
         outages.extend(rejected);
         outages.order_by_key(|at| during(*at).start);
         outages
     }
 
-    pub(crate) fn in_use(&self, from_us: i64, until_us: i64, basis: &[GroupBasis]) -> impl Iterator<Item = Pair> {
-        self.pairs.iter().filter(move |(pair, usage)| is_in_use(**pair, **usage, from_us..until_us, basis)).map(|(pair, _)| *pair)
+    pub(crate) fn in_use(
+        &self,
+        from_us: i64,
+        until_us: i64,
+        basis: &[GroupBasis],
+    ) -> impl Iterator<Item = Pair> {
+        self.pairs
+            .iter()
+            .filter(move |(pair, usage)| is_in_use(**pair, **usage, from_us..until_us, basis))
+            .map(|(pair, _)| *pair)
     }
 
-    /// The pairs that outages of these pairs affect. Any acknowledgement ends an outage of rejected sends, so that one affects every
-    /// partition of its topic that the producer has used by this time.
-    pub(crate) fn affected(&self, stalled: impl Iterator<Item = Pair>, until_us: i64) -> BTreeSet<Pair> {
+    /// The pairs that outages of these pairs affect. Any acknowledgement ends an outage of rejected
+    /// sends, so that one affects every partition of its topic that the producer has used by this
+    /// time.
+    pub(crate) fn affected(
+        &self,
+        stalled: impl Iterator<Item = Pair>,
+        until_us: i64,
+    ) -> BTreeSet<Pair> {
         let mut all: BTreeSet<Pair> = stalled.collect_tree();
         for rejected in Vec::from_iter(all.iter().copied().filter(|pair| !pair.has_partition())) {
-            let of_topic = self.pairs.range(Pair { partition: 0, ..rejected }..=Pair { partition: i32::MAX, ..rejected });
+            let of_topic = self.pairs.range(
+                Pair {
+                    partition: 0,
+                    ..rejected
+                }..=Pair {
+                    partition: i32::MAX,
+                    ..rejected
+                },
+            );
             for (pair, _) in of_topic.filter(|(_, usage)| usage.since_us < until_us) {
                 all.remove(&rejected);
                 all.insert(*pair);
@@ -189,8 +242,19 @@ impl OutageIntervals {
         all
     }
 
-    fn pair(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Pair {
-        Pair { group: self.groups.intern(group), producer: producer.0, topic: self.topics.intern(topic.as_str()), partition: partition.0 }
+    fn pair(
+        &mut self,
+        group: &str,
+        producer: ProducerIndex,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Pair {
+        Pair {
+            group: self.groups.intern(group),
+            producer: producer.0,
+            topic: self.topics.intern(topic.as_str()),
+            partition: partition.0,
+        }
     }
 
     /// Records the use of a pair. Returns `false` if it exceeds the limit.
@@ -198,7 +262,10 @@ impl OutageIntervals {
         if self.pairs.len() >= self.capacity && !self.pairs.contains_key(&pair) {
             return false;
         }
-        let entry = self.pairs.entry(pair).or_insert(PairUse { worker, since_us: due_us });
+        let entry = self.pairs.entry(pair).or_insert(PairUse {
+            worker,
+            since_us: due_us,
+        });
         entry.since_us = entry.since_us.min(due_us);
         true
     }

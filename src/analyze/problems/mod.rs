@@ -1,4 +1,5 @@
-//! The one list of a run's problems, the worst first. The verdict, the summary, JUnit, the page, the scorecard and the gate derive from it.
+//! The one list of a run's problems, the worst first. The verdict, the summary, JUnit, the page,
+//! the scorecard and the gate derive from it.
 //!
 //! ```text
 //! find (harm to records, crashes, client bugs) -> verdict (judges them, and adds its other reasons) -> complete (explains and ranks)
@@ -36,13 +37,22 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
 }
 
 /// Adds the verdict's other reasons and the problems that do not affect it, and ranks them all.
-pub(super) fn complete(mut problems: Vec<Problem>, reasons: &[Reason], analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
+pub(super) fn complete(
+    mut problems: Vec<Problem>,
+    reasons: &[Reason],
+    analysis: &Analysis,
+    findings: &Findings,
+) -> Vec<Problem> {
     for (position, reason) in reasons.iter().enumerate() {
         add_reason(&mut problems, position, reason, findings);
     }
     let mut problems = records::explain(problems, findings);
     if findings.watch.as_ref().is_some_and(Watched::is_early) {
-        problems.push(Problem::new(Kind::EndedEarly, Vec::new(), "it ended early".to_owned()));
+        problems.push(Problem::new(
+            Kind::EndedEarly,
+            Vec::new(),
+            "it ended early".to_owned(),
+        ));
     }
     problems.extend(apps::not_exposed(&findings.apps));
     shortfall::add(&mut problems, analysis, findings);
@@ -92,8 +102,16 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
         _ => Kind::Unknown,
     };
     // A check or an expectation concerns no client in particular.
-    let clients = if kind == Kind::NotMet { Vec::new() } else { reason.clients.clone() };
-    let mut problem = Problem { key, reasons: vec![position], ..Problem::new(kind, clients, reason.text.clone()) };
+    let clients = if kind == Kind::NotMet {
+        Vec::new()
+    } else {
+        reason.clients.clone()
+    };
+    let mut problem = Problem {
+        key,
+        reasons: vec![position],
+        ..Problem::new(kind, clients, reason.text.clone())
+    };
     if kind == Kind::Hang {
         outages::describe_hang(&mut problem, findings);
     }
@@ -103,21 +121,33 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
 /// The first problem is a reason for the verdict, if there is any.
 fn rank(problems: &mut [Problem], findings: &Findings) {
     problems.order_by_key(|problem| {
-        let decides = problem.reasons.iter().any(|position| findings.reason_codes[*position].class.verdict() == findings.verdict);
+        let decides = problem
+            .reasons
+            .iter()
+            .any(|position| findings.reason_codes[*position].class.verdict() == findings.verdict);
         (!decides, problem.kind, Reverse(problem.proven_records()))
     });
 }
 
-/// A client's message or event is shown only with its failed records, or else in the worst problem that has it. A fix is given once.
+/// A client's message or event is shown only with its failed records, or else in the worst problem
+/// that has it. A fix is given once.
 fn remove_repetitions(problems: &mut [Problem]) {
     let mut given = BTreeSet::new();
     for position in 0..problems.len() {
-        let (worse, [problem, milder @ ..]) = problems.split_at_mut(position) else { break };
+        let (worse, [problem, milder @ ..]) = problems.split_at_mut(position) else {
+            break;
+        };
         if problem.kind != Kind::Failed {
-            let others = worse.iter().chain(milder.iter().filter(|other| other.kind == Kind::Failed));
+            let others = worse
+                .iter()
+                .chain(milder.iter().filter(|other| other.kind == Kind::Failed));
             let others = Vec::from_iter(others.filter(|other| other.shares_client(problem)));
-            problem.observations.retain(|observation| !others.iter().any(|other| other.has_same_event(observation)));
+            problem.observations.retain(|observation| {
+                !others.iter().any(|other| other.has_same_event(observation))
+            });
         }
-        problem.fixes.retain(|fix| given.insert((fix.setting.clone(), fix.command.clone())));
+        problem
+            .fixes
+            .retain(|fix| given.insert((fix.setting.clone(), fix.command.clone())));
     }
 }

@@ -127,24 +127,42 @@ pub(crate) struct ProblemObservation {
 
 impl ProblemObservation {
     pub(crate) fn new(at_ms: Option<i64>, text: impl Into<String>) -> Self {
-        Self { at_ms, text: text.into(), ..Self::default() }
+        Self {
+            at_ms,
+            text: text.into(),
+            ..Self::default()
+        }
     }
 
     pub(super) fn quoting(at_ms: Option<i64>, source: &str, message: &str) -> Self {
-        Self { message: Some(message.to_owned()), ..Self::new(at_ms, format!("{source}: {message}")) }
+        Self {
+            message: Some(message.to_owned()),
+            ..Self::new(at_ms, format!("{source}: {message}"))
+        }
     }
 
     pub(super) fn from_change(change: &Change) -> Self {
-        let error = change.code.clone().filter(|_| change.kind == ChangeKind::Error);
-        Self { error, ..Self::new(Some(change.start_ms), &change.description) }
+        let error = change
+            .code
+            .clone()
+            .filter(|_| change.kind == ChangeKind::Error);
+        Self {
+            error,
+            ..Self::new(Some(change.start_ms), &change.description)
+        }
     }
 
-    /// Whether it adds nothing to a known one. A log, the wire and a client's result can all show the same error.
+    /// Whether it adds nothing to a known one. A log, the wire and a client's result can all show
+    /// the same error.
     pub(super) fn repeats(&self, known: &Self) -> bool {
         match (&self.message, &known.message) {
-            (Some(new), Some(old)) => new == old || (new.len() > DISTINCTIVE_LENGTH && old.contains(new)),
+            (Some(new), Some(old)) => {
+                new == old || (new.len() > DISTINCTIVE_LENGTH && old.contains(new))
+            }
             (Some(_), None) => false,
-            (None, _) => self.text == known.text || (self.error.is_some() && self.error == known.error),
+            (None, _) => {
+                self.text == known.text || (self.error.is_some() && self.error == known.error)
+            }
         }
     }
 }
@@ -189,13 +207,18 @@ impl Problem {
     pub(super) fn has_same_event(&self, observation: &ProblemObservation) -> bool {
         match (&observation.message, observation.at_ms) {
             (Some(_), _) => self.knows(observation),
-            (None, Some(_)) => self.observations.iter().any(|known| known.at_ms == observation.at_ms && known.text == observation.text),
+            (None, Some(_)) => self
+                .observations
+                .iter()
+                .any(|known| known.at_ms == observation.at_ms && known.text == observation.text),
             (None, None) => false,
         }
     }
 
     fn knows(&self, observation: &ProblemObservation) -> bool {
-        self.observations.iter().any(|known| observation.repeats(known))
+        self.observations
+            .iter()
+            .any(|known| observation.repeats(known))
     }
 
     /// Appends an observation, unless it is empty or known.
@@ -211,35 +234,59 @@ impl Problem {
 
     /// Adds records to those of an incident.
     pub(crate) fn attribute(&mut self, incident: u32, records: u64) {
-        match self.incidents.iter_mut().find(|share| share.incident == incident) {
+        match self
+            .incidents
+            .iter_mut()
+            .find(|share| share.incident == incident)
+        {
             Some(share) => *share.records.get_or_insert(0) += records,
-            None => self.incidents.push(IncidentShare { incident, records: Some(records) }),
+            None => self.incidents.push(IncidentShare {
+                incident,
+                records: Some(records),
+            }),
         }
     }
 
     /// Names the incident's step, unless the problem has one.
     pub(super) fn observe_step(&mut self, incident: &Incident) {
         if self.records.is_none() && self.incidents.is_empty() {
-            self.incidents.push(IncidentShare { incident: incident.incident, records: None });
+            self.incidents.push(IncidentShare {
+                incident: incident.incident,
+                records: None,
+            });
         }
-        let Some(mut text) = incident.step.clone() else { return };
+        let Some(mut text) = incident.step.clone() else {
+            return;
+        };
         if let Some(end_ms) = incident.end_ms
             && end_ms - incident.start_ms >= 1_000
         {
             text += &format!(", until {}", moment_ms(end_ms));
         }
-        self.step.get_or_insert(ProblemObservation::new(Some(incident.start_ms), text));
+        self.step
+            .get_or_insert(ProblemObservation::new(Some(incident.start_ms), text));
     }
 }
 
-/// The records of a client that the problems of one kind have harmed. `None` if it has no such problem.
+/// The records of a client that the problems of one kind have harmed. `None` if it has no such
+/// problem.
 ///
-/// Two problems can be about the same records, and one that several clients share does not say whose they are.
+/// Two problems can be about the same records, and one that several clients share does not say
+/// whose they are.
 pub(crate) fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
     let mut total: Option<Count> = None;
-    for problem in problems.iter().filter(|problem| problem.kind == kind && problem.concerns(client)) {
-        let Some(records) = problem.records else { continue };
-        let records = if problem.clients.len() == 1 { records } else { Count::UNKNOWN };
+    for problem in problems
+        .iter()
+        .filter(|problem| problem.kind == kind && problem.concerns(client))
+    {
+        let Some(records) = problem.records else {
+            continue;
+        };
+        let records = if problem.clients.len() == 1 {
+            records
+        } else {
+            Count::UNKNOWN
+        };
         total = Some(match total {
             None => records,
             Some(known) => Count::at_least(known.at_least.max(records.at_least)),

@@ -12,7 +12,8 @@ use crate::digits::{listed, moment_ms, span_us};
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
 
-/// A record waits somewhat longer than an outage lasts, while the backlog drains. A longer wait is stated by itself.
+/// A record waits somewhat longer than an outage lasts, while the backlog drains. A longer wait is
+/// stated by itself.
 const DRAIN_MS: i64 = 2_000;
 
 /// The end of an outage can be this long after its last sample.
@@ -23,7 +24,13 @@ fn by_client(findings: &Findings) -> Vec<(String, Incident)> {
     let mut outages = Vec::new();
     for incident in &findings.incidents {
         for (client, seen) in &incident.by_client {
-            outages.push((client.clone(), Incident { incident: incident.incident, ..seen.clone() }));
+            outages.push((
+                client.clone(),
+                Incident {
+                    incident: incident.incident,
+                    ..seen.clone()
+                },
+            ));
         }
         for impact in &incident.consumer_groups {
             if !impact.is_of_app && impact.totals.longest_pause_ms > 0 {
@@ -31,11 +38,18 @@ fn by_client(findings: &Findings) -> Vec<(String, Incident)> {
             }
         }
         // A stuck batch, or a delay without a stall.
-        if incident.by_client.is_empty() && incident.cause != Cause::None && !incident.is_of_group() {
+        if incident.by_client.is_empty() && incident.cause != Cause::None && !incident.is_of_group()
+        {
             outages.push((incident.group.clone().unwrap_or_default(), incident.clone()));
         }
     }
-    outages.order_by_key(|(_, incident)| (!incident.is_open(), -length_ms(incident), -incident.longest_outage_ms));
+    outages.order_by_key(|(_, incident)| {
+        (
+            !incident.is_open(),
+            -length_ms(incident),
+            -incident.longest_outage_ms,
+        )
+    });
     outages
 }
 
@@ -50,24 +64,45 @@ fn length_ms(incident: &Incident) -> i64 {
 /// Adds the cause of an outage and its fixes, or else what was observed.
 fn explain(problem: &mut Problem, incident: &Incident) {
     let cause_ms = stated_ms(&incident.breakdown, &[incident.cause]);
-    let part = if cause_ms < length_ms(incident) { format!("for {} of it, ", moment_ms(cause_ms)) } else { String::new() };
-    problem.cause = incident.parts.cause.as_ref().map(|cause| format!("{part}{cause}"));
+    let part = if cause_ms < length_ms(incident) {
+        format!("for {} of it, ", moment_ms(cause_ms))
+    } else {
+        String::new()
+    };
+    problem.cause = incident
+        .parts
+        .cause
+        .as_ref()
+        .map(|cause| format!("{part}{cause}"));
     // A cause that ended before the hang did does not explain it, so its fixes would not help.
-    let ended_cause = problem.cause.take_if(|_| incident.is_open() && !has_lasted(incident));
+    let ended_cause = problem
+        .cause
+        .take_if(|_| incident.is_open() && !has_lasted(incident));
     if ended_cause.is_none() {
         problem.fixes.extend(incident.advice.iter().cloned());
     }
 
     if let Some(message) = &incident.parts.message {
-        problem.add(ProblemObservation::quoting(None, "the message was", message));
+        problem.add(ProblemObservation::quoting(
+            None,
+            "the message was",
+            message,
+        ));
     }
 
     let mut changes = Vec::new();
     if problem.cause.is_none() || incident.steps.is_empty() {
-        changes.extend(incident.changes.iter().filter(|change| is_telling(change, incident)));
+        changes.extend(
+            incident
+                .changes
+                .iter()
+                .filter(|change| is_telling(change, incident)),
+        );
     }
     // The brokers' own words and settings say more than another view of the client's symptoms.
-    changes.order_by_key(|change| !(change.client.is_none() && matches!(change.kind, ChangeKind::Config | ChangeKind::Logged)));
+    changes.order_by_key(|change| {
+        !(change.client.is_none() && matches!(change.kind, ChangeKind::Config | ChangeKind::Logged))
+    });
 
     // The best of each source comes first, because a brief block has room for only a few.
     let mut changes = changes.into_iter();
@@ -89,21 +124,28 @@ fn explain(problem: &mut Problem, incident: &Incident) {
     }
 }
 
-/// That requests stopped is the stall itself, failed records are a problem of their own, and a step has its obvious effects on processes,
-/// nodes and leaders.
+/// That requests stopped is the stall itself, failed records are a problem of their own, and a step
+/// has its obvious effects on processes, nodes and leaders.
 fn is_telling(change: &Change, incident: &Incident) -> bool {
     match change.kind {
         ChangeKind::Stopped | ChangeKind::Late | ChangeKind::RecordsFailed => false,
-        ChangeKind::Exited | ChangeKind::Node | ChangeKind::Leader | ChangeKind::Isr => incident.steps.is_empty(),
+        ChangeKind::Exited | ChangeKind::Node | ChangeKind::Leader | ChangeKind::Isr => {
+            incident.steps.is_empty()
+        }
         ChangeKind::Logged if incident.is_of_app => change.client.is_none(),
         _ => true,
     }
 }
 
-/// Whether most of the cause's time is one period at the end of the outage. What ended, or came and went, does not explain a hang.
+/// Whether most of the cause's time is one period at the end of the outage. What ended, or came and
+/// went, does not explain a hang.
 fn has_lasted(incident: &Incident) -> bool {
     let has_cause = |segment: &CauseSegment| segment.cause == incident.cause;
-    for period in incident.breakdown.chunk_by(|segment, next| has_cause(segment) == has_cause(next)).rev() {
+    for period in incident
+        .breakdown
+        .chunk_by(|segment, next| has_cause(segment) == has_cause(next))
+        .rev()
+    {
         let length_ms: i64 = period.iter().map(|segment| segment.duration_ms).sum();
         if has_cause(&period[0]) {
             return 2 * length_ms > cause_ms(&incident.breakdown, incident.cause);
@@ -117,7 +159,12 @@ fn has_lasted(incident: &Incident) -> bool {
 
 pub(super) fn describe_hang(problem: &mut Problem, findings: &Findings) {
     let app = findings.apps.iter().find(|app| problem.concerns(&app.name));
-    let longest = app.and_then(|app| Some((app, app.stalls().iter().max_by_key(|stall| stall.duration_ms)?)));
+    let longest = app.and_then(|app| {
+        Some((
+            app,
+            app.stalls().iter().max_by_key(|stall| stall.duration_ms)?,
+        ))
+    });
     // The failure after which it gave up says most.
     if let Some((app, stall)) = longest
         && app.hangs_after_failure
@@ -125,7 +172,10 @@ pub(super) fn describe_hang(problem: &mut Problem, findings: &Findings) {
     {
         problem.observe(None, failure);
     }
-    if let Some((_, incident)) = by_client(findings).iter().find(|(client, incident)| incident.is_open() && problem.concerns(client)) {
+    if let Some((_, incident)) = by_client(findings)
+        .iter()
+        .find(|(client, incident)| incident.is_open() && problem.concerns(client))
+    {
         problem.duration_ms = Some(length_ms(incident));
         problem.observe_step(incident);
         explain(problem, incident);
@@ -134,22 +184,36 @@ pub(super) fn describe_hang(problem: &mut Problem, findings: &Findings) {
     if app.logged.is_empty()
         && let Some(message) = apps::last_message(stall.logged_error.as_ref(), &stall.last_output)
     {
-        let position = if stall.logged_error.is_some() { 0 } else { problem.observations.len() };
-        problem.observations.insert(position, ProblemObservation::quoting(None, "its log has", &message));
+        let position = if stall.logged_error.is_some() {
+            0
+        } else {
+            problem.observations.len()
+        };
+        problem.observations.insert(
+            position,
+            ProblemObservation::quoting(None, "its log has", &message),
+        );
     }
     for text in &stall.evidence {
         problem.observe(None, text);
     }
 }
 
-/// The longest outage of each application, and that of each cause for other clients. Clients with the same one share a problem.
+/// The longest outage of each application, and that of each cause for other clients. Clients with
+/// the same one share a problem.
 pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     let mut outages = selected(problems, findings);
     let mut added = Vec::new();
     while let Some((_, longest)) = outages.first().cloned() {
-        let is_same =
-            |other: &Incident| (other.incident, other.cause, other.is_of_app) == (longest.incident, longest.cause, longest.is_of_app);
-        let clients = Vec::from_iter(outages.extract_if(.., |(_, other)| is_same(other)).map(|(client, _)| client));
+        let is_same = |other: &Incident| {
+            (other.incident, other.cause, other.is_of_app)
+                == (longest.incident, longest.cause, longest.is_of_app)
+        };
+        let clients = Vec::from_iter(
+            outages
+                .extract_if(.., |(_, other)| is_same(other))
+                .map(|(client, _)| client),
+        );
         added.push(of_outage(clients, &longest));
     }
     add_slowest_record(&mut added, findings);
@@ -158,26 +222,51 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
 
 /// The outages that no other problem or outage stands for.
 fn selected(problems: &[Problem], findings: &Findings) -> Vec<(String, Incident)> {
-    let is_overloaded = findings.reason_codes.iter().any(|code| code.class == Class::GeneratorLate);
+    let is_overloaded = findings
+        .reason_codes
+        .iter()
+        .any(|code| code.class == Class::GeneratorLate);
     let mut outages = by_client(findings);
     let has_app_outage = outages.iter().any(|(_, incident)| incident.is_of_app);
-    // An outage that never ended is the crash or the hang itself, also in the earlier incidents that it spans.
-    let has_stopped =
-        |client: &str| problems.iter().any(|problem| matches!(problem.kind, Kind::Crash | Kind::Hang) && problem.concerns(client));
-    let open = Vec::from_iter(outages.extract_if(.., |(client, incident)| incident.is_open() && has_stopped(client)));
+    // An outage that never ended is the crash or the hang itself, also in the earlier incidents
+    // that it spans.
+    let has_stopped = |client: &str| {
+        problems.iter().any(|problem| {
+            matches!(problem.kind, Kind::Crash | Kind::Hang) && problem.concerns(client)
+        })
+    };
+    let open = Vec::from_iter(outages.extract_if(.., |(client, incident)| {
+        incident.is_open() && has_stopped(client)
+    }));
     let mut seen = BTreeSet::new();
     outages.retain(|(client, incident)| {
-        if incident.overlap.is_some() && open.iter().any(|(stopped, last)| stopped == client && last.overlap == incident.overlap) {
+        if incident.overlap.is_some()
+            && open
+                .iter()
+                .any(|(stopped, last)| stopped == client && last.overlap == incident.overlap)
+        {
             return false;
         }
-        let cause = if incident.is_of_app { None } else { Some(incident.cause) };
+        let cause = if incident.is_of_app {
+            None
+        } else {
+            Some(incident.cause)
+        };
         let is_longest = seen.insert((client.clone(), cause));
-        let may_be_overload = is_overloaded && !incident.is_of_app && incident.parts.cause.is_none();
+        let may_be_overload =
+            is_overloaded && !incident.is_of_app && incident.parts.cause.is_none();
         is_longest && !may_be_overload && !(incident.is_feeder && has_app_outage)
     });
     // Readers wait for the same leader as the writers.
-    let of_writers = Vec::from_iter(outages.iter().filter(|(_, incident)| !incident.is_of_group()).map(|(_, incident)| incident.incident));
-    outages.retain(|(_, incident)| incident.cause != Cause::NoReadableRecords || !of_writers.contains(&incident.incident));
+    let of_writers = Vec::from_iter(
+        outages
+            .iter()
+            .filter(|(_, incident)| !incident.is_of_group())
+            .map(|(_, incident)| incident.incident),
+    );
+    outages.retain(|(_, incident)| {
+        incident.cause != Cause::NoReadableRecords || !of_writers.contains(&incident.incident)
+    });
     outages
 }
 
@@ -187,7 +276,12 @@ fn of_outage(clients: Vec<String>, incident: &Incident) -> Problem {
     let mut effect = match &clients[..] {
         _ if !is_stall => incident.parts.effect.clone(),
         [_] => format!("{} {length}", incident.parts.effect),
-        several => format!("{} stalled for up to {length}", listed(&Vec::from_iter(several.iter().map(|name| format!("`{name}`"))))),
+        several => format!(
+            "{} stalled for up to {length}",
+            listed(&Vec::from_iter(
+                several.iter().map(|name| format!("`{name}`"))
+            ))
+        ),
     };
     if is_stall && incident.is_open() {
         effect += ", until the end";
@@ -197,26 +291,46 @@ fn of_outage(clients: Vec<String>, incident: &Incident) -> Problem {
     }
     let mut problem = Problem::new(Kind::Outage, clients, effect);
     problem.duration_ms = Some(length_ms(incident)).filter(|length_ms| *length_ms > 0);
-    problem.incidents.push(IncidentShare { incident: incident.incident, records: None });
+    problem.incidents.push(IncidentShare {
+        incident: incident.incident,
+        records: None,
+    });
     explain(&mut problem, incident);
     problem
 }
 
-/// An outage is a gap between acknowledgements. A record can wait much longer, behind others that are acknowledged slowly.
+/// An outage is a gap between acknowledgements. A record can wait much longer, behind others that
+/// are acknowledged slowly.
 fn add_slowest_record(outages: &mut Vec<Problem>, findings: &Findings) {
     let longest_wait_us = |group: &GroupFinding| {
         let windows = [&group.latency.baseline, &group.latency.after];
-        windows.into_iter().flat_map(|window| [window.response, window.response_bad]).flatten().map(|times| times.max_us).max()
+        windows
+            .into_iter()
+            .flat_map(|window| [window.response, window.response_bad])
+            .flatten()
+            .map(|times| times.max_us)
+            .max()
     };
-    let Some((waited_us, group)) = findings.groups.iter().filter_map(|group| Some((longest_wait_us(group)?, &group.name))).max() else {
+    let Some((waited_us, group)) = findings
+        .groups
+        .iter()
+        .filter_map(|group| Some((longest_wait_us(group)?, &group.name)))
+        .max()
+    else {
         return;
     };
     let waited_ms = (waited_us / 1_000).cast_signed();
     let mut gap_ms = 0;
     let mut is_stuck_batch = false;
-    for incident in findings.incidents.iter().filter(|incident| !incident.is_of_group()) {
+    for incident in findings
+        .incidents
+        .iter()
+        .filter(|incident| !incident.is_of_group())
+    {
         let seen = incident.by_client.get(group).unwrap_or(incident);
-        gap_ms = gap_ms.max(seen.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms)).max(seen.longest_outage_ms);
+        gap_ms = gap_ms
+            .max(seen.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms))
+            .max(seen.longest_outage_ms);
         is_stuck_batch |= seen.is_partial && seen.group.as_ref() == Some(group);
     }
     // A stuck batch has its own problem, and a feeder is not what the run is about.
@@ -224,13 +338,26 @@ fn add_slowest_record(outages: &mut Vec<Problem>, findings: &Findings) {
         return;
     }
     let waited = format!("a record of `{group}` waited {}", span_us(waited_us));
-    let is_gap = |outage: &&mut Problem| outage.clients == std::slice::from_ref(group) && outage.duration_ms == Some(gap_ms);
+    let is_gap = |outage: &&mut Problem| {
+        outage.clients == std::slice::from_ref(group) && outage.duration_ms == Some(gap_ms)
+    };
     let Some(outage) = outages.iter_mut().find(is_gap) else {
         let effect = format!("{waited} while others were acknowledged");
-        return outages.push(Problem { duration_ms: Some(waited_ms), ..Problem::of_client(Kind::Outage, group, effect) });
+        return outages.push(Problem {
+            duration_ms: Some(waited_ms),
+            ..Problem::of_client(Kind::Outage, group, effect)
+        });
     };
-    outage.effect = format!("{waited}; the longest gap between acknowledgements was {}", moment_ms(gap_ms));
-    let incident = findings.incidents.iter().find(|incident| outage.incidents.iter().any(|share| share.incident == incident.incident));
+    outage.effect = format!(
+        "{waited}; the longest gap between acknowledgements was {}",
+        moment_ms(gap_ms)
+    );
+    let incident = findings.incidents.iter().find(|incident| {
+        outage
+            .incidents
+            .iter()
+            .any(|share| share.incident == incident.incident)
+    });
     if let Some(step) = incident.and_then(|incident| incident.step.as_ref()) {
         outage.effect += &format!(", during {step}");
     }

@@ -18,7 +18,8 @@ use crate::record::effects::FindingKind;
 
 const FAILED: MetricId = MetricId::Records(Fate::Failed);
 
-/// One problem for each flow or client, and each way in which its records were harmed. Those of flows come first.
+/// One problem for each flow or client, and each way in which its records were harmed. Those of
+/// flows come first.
 pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
     let mut problems = Vec::new();
     for flow in &findings.flows {
@@ -28,7 +29,10 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
         if let Some(duplicated @ 1..) = flow.counts.duplicated
             && !flow.is_exactly_once
         {
-            let how = format!("{} had more than one output", counted(duplicated as usize, "input"));
+            let how = format!(
+                "{} had more than one output",
+                counted(duplicated as usize, "input")
+            );
             problems.push(of_flow(flow, FindingKind::Duplicated, &how));
         }
     }
@@ -40,7 +44,11 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
         }
     }
     for damage in findings.damage.iter().filter(|damage| damage.is_planned) {
-        let mut problem = Problem::new(Kind::Deleted, Vec::from_iter(damage.group.clone()), damage.effect.clone());
+        let mut problem = Problem::new(
+            Kind::Deleted,
+            Vec::from_iter(damage.group.clone()),
+            damage.effect.clone(),
+        );
         problem.records = Some(Count::exactly(damage.records));
         add_causes(&mut problem, vec![damage], findings);
         problems.push(problem);
@@ -50,50 +58,88 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
 
 /// What the audit, the wire and the client itself show of its records.
 fn counts(client: &str, analysis: &Analysis, findings: &Findings) -> Vec<(MetricId, Count)> {
-    let app = findings.apps.iter().find(|app| app.is_process() && app.name == client);
-    let group = findings.consumer_groups.iter().find(|group| group.name == client);
+    let app = findings
+        .apps
+        .iter()
+        .find(|app| app.is_process() && app.name == client);
+    let group = findings
+        .consumer_groups
+        .iter()
+        .find(|group| group.name == client);
     let (audited, is_exact) = match (app, &findings.audit) {
-        (Some(App { audit, .. }), _) => {
-            ([audit.lost, audit.duplicated, audit.out_of_order].map(Option::unwrap_or_default), audit.not_audited.is_none())
-        }
+        (Some(App { audit, .. }), _) => (
+            [audit.lost, audit.duplicated, audit.out_of_order].map(Option::unwrap_or_default),
+            audit.not_audited.is_none(),
+        ),
         (None, Some(audit)) => {
             let counts = audit.counts(Some(client));
-            ([counts.lost, counts.duplicated, counts.out_of_order], audit.is_complete(Some(client)))
+            (
+                [counts.lost, counts.duplicated, counts.out_of_order],
+                audit.is_complete(Some(client)),
+            )
         }
         (None, None) => ([0; 3], false),
     };
     let [lost, duplicated, reordered] = audited.map(|at_least| Count { at_least, is_exact });
-    let lost = Count { at_least: lost.at_least.saturating_sub(findings.deleted_records(Some(client))), ..lost };
+    let lost = Count {
+        at_least: lost
+            .at_least
+            .saturating_sub(findings.deleted_records(Some(client))),
+        ..lost
+    };
 
     let skipped = match app {
-        // An application that reports what it reads cannot report the records that were deleted before it got there.
-        Some(app) => Some(app.audit.skipped.filter(|skipped| *skipped > 0).unwrap_or_else(|| {
-            findings.damage.iter().filter(|damage| is_of_client(damage, client, Harm::Skipped)).map(|damage| damage.records).sum()
-        })),
+        // An application that reports what it reads cannot report the records that were deleted
+        // before it got there.
+        Some(app) => Some(
+            app.audit
+                .skipped
+                .filter(|skipped| *skipped > 0)
+                .unwrap_or_else(|| {
+                    findings
+                        .damage
+                        .iter()
+                        .filter(|damage| is_of_client(damage, client, Harm::Skipped))
+                        .map(|damage| damage.records)
+                        .sum()
+                }),
+        ),
         None => group.and_then(|group| group.totals.skipped),
     };
 
-    let key = MetricKey { metric: FAILED, group: Some(client.to_owned()), window: Window::Run };
+    let key = MetricKey {
+        metric: FAILED,
+        group: Some(client.to_owned()),
+        window: Window::Run,
+    };
     let mut failed = match MetricSource::of(analysis, findings).value_of(&key, &[]) {
         Ok(count) => Count::exactly(count as u64),
         Err(Unknown::AtLeast { count, .. }) => Count::at_least(count),
         Err(_) => Count::UNKNOWN,
     };
     // A strict run does not rely on an application's own report of its failures.
-    if let Some(app) = app.filter(|app| analysis.settings.is_strict() && app.rejected() > failed.at_least) {
+    if let Some(app) =
+        app.filter(|app| analysis.settings.is_strict() && app.rejected() > failed.at_least)
+    {
         failed = Count::at_least(app.rejected());
     }
 
     vec![
         (MetricId::Audited(Audited::Lost), lost),
         (MetricId::Group(GroupMetric::Skipped), skipped.into()),
-        (MetricId::Group(GroupMetric::OutputLost), group.and_then(|group| group.output_lost).into()),
+        (
+            MetricId::Group(GroupMetric::OutputLost),
+            group.and_then(|group| group.output_lost).into(),
+        ),
         (FAILED, failed),
         (MetricId::Audited(Audited::OutOfOrder), reordered),
         (MetricId::Audited(Audited::Duplicated), duplicated),
         (
             MetricId::Group(GroupMetric::OutputDuplicated),
-            group.filter(|group| !group.is_app).and_then(|group| group.output_duplicated).into(),
+            group
+                .filter(|group| !group.is_app)
+                .and_then(|group| group.output_duplicated)
+                .into(),
         ),
     ]
 }
@@ -103,22 +149,44 @@ fn of_client(client: &str, metric: MetricId, count: Count) -> Problem {
     let (kind, what) = match metric {
         MetricId::Audited(Audited::Lost) => (Kind::Lost, format!("{was} lost")),
         MetricId::Group(GroupMetric::Skipped) => (Kind::Lost, format!("{was} skipped")),
-        MetricId::Group(GroupMetric::OutputLost) => (Kind::Lost, format!("{was} lost in its output")),
+        MetricId::Group(GroupMetric::OutputLost) => {
+            (Kind::Lost, format!("{was} lost in its output"))
+        }
         MetricId::Audited(Audited::OutOfOrder) => (Kind::Reordered, format!("{was} reordered")),
         MetricId::Audited(Audited::Duplicated) => (Kind::Duplicated, format!("{was} duplicated")),
-        MetricId::Group(GroupMetric::OutputDuplicated) => (Kind::Duplicated, format!("{was} duplicated in its output")),
+        MetricId::Group(GroupMetric::OutputDuplicated) => {
+            (Kind::Duplicated, format!("{was} duplicated in its output"))
+        }
         _ => (Kind::Failed, "failed".to_owned()),
     };
     let effect = format!("{} of `{client}` {what}", count.records());
-    Problem { key: Key::Records(metric, client.to_owned()), records: Some(count), ..Problem::of_client(kind, client, effect) }
+    Problem {
+        key: Key::Records(metric, client.to_owned()),
+        records: Some(count),
+        ..Problem::of_client(kind, client, effect)
+    }
 }
 
 fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
-    let findings = Vec::from_iter(flow.findings.iter().filter(|finding| finding.records.kind == finding_kind));
-    let first_ms = findings.iter().filter_map(|finding| finding.records.first_ms).min();
-    let last_ms = findings.iter().filter_map(|finding| finding.records.last_ms).max();
+    let findings = Vec::from_iter(
+        flow.findings
+            .iter()
+            .filter(|finding| finding.records.kind == finding_kind),
+    );
+    let first_ms = findings
+        .iter()
+        .filter_map(|finding| finding.records.first_ms)
+        .min();
+    let last_ms = findings
+        .iter()
+        .filter_map(|finding| finding.records.last_ms)
+        .max();
     let sent = match first_ms.zip(last_ms) {
-        Some((first_ms, last_ms)) => format!(", sent from {} to {} s", seconds(first_ms * 1_000), seconds(last_ms * 1_000)),
+        Some((first_ms, last_ms)) => format!(
+            ", sent from {} to {} s",
+            seconds(first_ms * 1_000),
+            seconds(last_ms * 1_000)
+        ),
         None => String::new(),
     };
     let in_flow = format!("in the flow `{}`, {how}", flow.name);
@@ -126,11 +194,17 @@ fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
         (FindingKind::Missing, Some(missing)) if !flow.may_be_filter && !flow.apps.is_empty() => {
             let apps = joined(&flow.apps, "` and `");
             let inputs = counted(flow.counts.inputs.unwrap_or(0) as usize, "record");
-            (Kind::Lost, Some(missing), format!("`{apps}` lost {} of {inputs}{sent}", grouped(missing)))
+            (
+                Kind::Lost,
+                Some(missing),
+                format!("`{apps}` lost {} of {inputs}{sent}", grouped(missing)),
+            )
         }
         (FindingKind::Missing, missing) => (Kind::Lost, missing, in_flow),
         (FindingKind::Duplicated, _) => (Kind::Duplicated, flow.counts.duplicated, in_flow + &sent),
-        (FindingKind::OutOfOrder, _) => (Kind::Reordered, flow.counts.out_of_order, in_flow + &sent),
+        (FindingKind::OutOfOrder, _) => {
+            (Kind::Reordered, flow.counts.out_of_order, in_flow + &sent)
+        }
         _ => (Kind::NotMet, flow.counts.unexpected, in_flow),
     };
     let mut problem = Problem::new(kind, flow.apps.clone(), effect);
@@ -144,11 +218,17 @@ fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
     problem
 }
 
-/// Adds the steps, causes and fixes. The problem of a flow takes in those of its applications that can be about the same records.
+/// Adds the steps, causes and fixes. The problem of a flow takes in those of its applications that
+/// can be about the same records.
 pub(super) fn explain(problems: Vec<Problem>, findings: &Findings) -> Vec<Problem> {
     let mut merged: Vec<(Problem, Vec<&Damage>)> = Vec::new();
     for problem in problems {
-        let damage = Vec::from_iter(findings.damage.iter().filter(|damage| explains(damage, &problem)));
+        let damage = Vec::from_iter(
+            findings
+                .damage
+                .iter()
+                .filter(|damage| explains(damage, &problem)),
+        );
         match merged.iter_mut().find(|(flow, _)| includes(flow, &problem)) {
             Some((flow, damage_of_flow)) => {
                 flow.reasons.extend(problem.reasons);
@@ -168,7 +248,11 @@ pub(super) fn explain(problems: Vec<Problem>, findings: &Findings) -> Vec<Proble
 
 fn includes(flow: &Problem, part: &Problem) -> bool {
     // An output that was never written is missing too.
-    let kind = if part.kind == Kind::Failed { Kind::Lost } else { part.kind };
+    let kind = if part.kind == Kind::Failed {
+        Kind::Lost
+    } else {
+        part.kind
+    };
     matches!((&flow.key, &part.key), (Key::Flow(..), Key::Records(..)))
         && flow.kind == kind
         && flow.shares_client(part)
@@ -176,36 +260,64 @@ fn includes(flow: &Problem, part: &Problem) -> bool {
 }
 
 fn is_of_client(damage: &Damage, client: &str, harm: Harm) -> bool {
-    damage.kind == harm && damage.flow.is_none() && !damage.is_planned && damage.group.as_deref() == Some(client)
+    damage.kind == harm
+        && damage.flow.is_none()
+        && !damage.is_planned
+        && damage.group.as_deref() == Some(client)
 }
 
 fn explains(damage: &Damage, problem: &Problem) -> bool {
     match &problem.key {
-        Key::Records(metric, client) => *metric == damage.kind.metric() && is_of_client(damage, client, damage.kind),
-        Key::Flow(name, FindingKind::Missing) => damage.flow.as_ref() == Some(name) && damage.kind == Harm::Lost,
-        Key::Flow(name, FindingKind::Duplicated) => damage.flow.as_ref() == Some(name) && damage.kind == Harm::Duplicated,
+        Key::Records(metric, client) => {
+            *metric == damage.kind.metric() && is_of_client(damage, client, damage.kind)
+        }
+        Key::Flow(name, FindingKind::Missing) => {
+            damage.flow.as_ref() == Some(name) && damage.kind == Harm::Lost
+        }
+        Key::Flow(name, FindingKind::Duplicated) => {
+            damage.flow.as_ref() == Some(name) && damage.kind == Harm::Duplicated
+        }
         _ => false,
     }
 }
 
 fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Findings) {
     all_damage.order_by_key(|damage| Reverse(damage.records));
-    let incident = |number: u32| findings.incidents.iter().find(|incident| incident.incident == number);
-    if let Some(largest) = problem.incidents.iter().max_by_key(|share| share.records).and_then(|share| incident(share.incident)) {
+    let incident = |number: u32| {
+        findings
+            .incidents
+            .iter()
+            .find(|incident| incident.incident == number)
+    };
+    if let Some(largest) = problem
+        .incidents
+        .iter()
+        .max_by_key(|share| share.records)
+        .and_then(|share| incident(share.incident))
+    {
         problem.observe_step(largest);
     }
     let is_of_flow = matches!(problem.key, Key::Flow(..));
     let mut causes = Vec::new();
     for damage in &all_damage {
-        // Positions in the log and the times of a flow show which of several incidents has most records. Retries do not.
-        let is_app = findings.apps.iter().any(|app| app.is_process() && damage.group.as_ref() == Some(&app.name));
-        let is_dated = damage.flow.is_some() || (!is_app && matches!(damage.kind, Harm::Lost | Harm::Skipped));
-        if let Some(first) = damage.incidents.first().and_then(|number| incident(*number))
+        // Positions in the log and the times of a flow show which of several incidents has most
+        // records. Retries do not.
+        let is_app = findings
+            .apps
+            .iter()
+            .any(|app| app.is_process() && damage.group.as_ref() == Some(&app.name));
+        let is_dated =
+            damage.flow.is_some() || (!is_app && matches!(damage.kind, Harm::Lost | Harm::Skipped));
+        if let Some(first) = damage
+            .incidents
+            .first()
+            .and_then(|number| incident(*number))
             && (is_dated || damage.incidents.len() == 1)
         {
             problem.observe_step(first);
         }
-        // A flow knows the times of its records. Of several possible incidents, none gets the others' records.
+        // A flow knows the times of its records. Of several possible incidents, none gets the
+        // others' records.
         if let [only] = damage.incidents[..]
             && !is_of_flow
         {
@@ -229,34 +341,74 @@ fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Fi
     }
 }
 
-/// For the worst problem of a flow, if it has no cause: what the wire shows of the application's writes, and who shares its group.
+/// For the worst problem of a flow, if it has no cause: what the wire shows of the application's
+/// writes, and who shares its group.
 pub(super) fn observe_outputs(problems: &mut [Problem], app: &App, findings: &Findings) {
     let name = &app.name;
     let is_alone = |clients: &[String]| clients == std::slice::from_ref(name);
-    if !findings.flows.iter().any(|flow| flow.to.is_some() && is_alone(&flow.apps) && flow.verdict != Verdict::Pass) {
+    if !findings
+        .flows
+        .iter()
+        .any(|flow| flow.to.is_some() && is_alone(&flow.apps) && flow.verdict != Verdict::Pass)
+    {
         return;
     }
-    let is_of_outputs = |problem: &Problem| matches!(problem.kind, Kind::Lost | Kind::Reordered | Kind::Duplicated | Kind::Unknown);
-    let worst = problems.iter_mut().find(|problem| is_alone(&problem.clients) && is_of_outputs(problem));
-    let Some(problem) = worst.filter(|problem| problem.cause.is_none()) else { return };
+    let is_of_outputs = |problem: &Problem| {
+        matches!(
+            problem.kind,
+            Kind::Lost | Kind::Reordered | Kind::Duplicated | Kind::Unknown
+        )
+    };
+    let worst = problems
+        .iter_mut()
+        .find(|problem| is_alone(&problem.clients) && is_of_outputs(problem));
+    let Some(problem) = worst.filter(|problem| problem.cause.is_none()) else {
+        return;
+    };
 
     let group_of = |app: &App| app.work.as_ref()?.group.as_ref()?.id.clone();
     if let Some(group) = group_of(app) {
-        for other in findings.apps.iter().filter(|other| other.name != *name && group_of(other).as_ref() == Some(&group)) {
-            problem.observe(None, format!("`{name}` and `{}` were both in the group {group}", other.name));
+        for other in findings
+            .apps
+            .iter()
+            .filter(|other| other.name != *name && group_of(other).as_ref() == Some(&group))
+        {
+            problem.observe(
+                None,
+                format!(
+                    "`{name}` and `{}` were both in the group {group}",
+                    other.name
+                ),
+            );
         }
     }
     if app.has_unseen_outages() || app.is_unmeasured() {
         return;
     }
-    let WireCounts { rejected_batches, unanswered_batches, acknowledged, .. } = app.counts;
+    let WireCounts {
+        rejected_batches,
+        unanswered_batches,
+        acknowledged,
+        ..
+    } = app.counts;
     let text = if !app.counts.requests.contains_key("Produce") {
         format!("`{name}` sent no Produce request")
     } else if rejected_batches + unanswered_batches == 0 {
-        format!("the brokers acknowledged {} of `{name}`, and rejected none", counted(acknowledged as usize, "record"))
+        format!(
+            "the brokers acknowledged {} of `{name}`, and rejected none",
+            counted(acknowledged as usize, "record")
+        )
     } else {
-        let noun = if rejected_batches == 1 { "batch" } else { "batches" };
-        format!("`{name}` got an error for {} {noun}, and no response for {}", grouped(rejected_batches), grouped(unanswered_batches))
+        let noun = if rejected_batches == 1 {
+            "batch"
+        } else {
+            "batches"
+        };
+        format!(
+            "`{name}` got an error for {} {noun}, and no response for {}",
+            grouped(rejected_batches),
+            grouped(unanswered_batches)
+        )
     };
     problem.observe(None, text);
 }

@@ -1,7 +1,8 @@
 //! Producers' metadata caches over time: partition counts and partition leaders.
 //!
-//! A run can have a million producer-partition pairs, and all report an initial leader, so capacity is reserved for pairs whose leader
-//! changes later. Only changes are recorded: the last value is valid until the producer stops or the lane's event limit is reached.
+//! A run can have a million producer-partition pairs, and all report an initial leader, so capacity
+//! is reserved for pairs whose leader changes later. Only changes are recorded: the last value is
+//! valid until the producer stops or the lane's event limit is reached.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,8 @@ use crate::sorted_map::push_compact;
 
 const KEPT_MAX: usize = 20_000;
 
-/// Maximum leader lanes opened by an initial value. The remaining lanes are reserved for leader changes.
+/// Maximum leader lanes opened by an initial value. The remaining lanes are reserved for leader
+/// changes.
 const KEPT_FROM_FIRST_MAX: usize = KEPT_MAX / 2;
 
 const EVENTS_MAX: usize = 500;
@@ -72,41 +74,95 @@ impl CacheSeries {
         let time_ms = millis(timed.time_us);
         match &timed.event {
             Event::RunStarted(run) => {
-                self.clients = run.groups.iter().map(|group| (self.groups.intern(&group.name), group.clients())).collect();
+                self.clients = run
+                    .groups
+                    .iter()
+                    .map(|group| (self.groups.intern(&group.name), group.clients()))
+                    .collect();
             }
-            Event::ProducerTotals { group, producer, .. } => {
-                self.ended_ms.insert((self.groups.intern(group), producer.0), time_ms);
+            Event::ProducerTotals {
+                group, producer, ..
+            } => {
+                self.ended_ms
+                    .insert((self.groups.intern(group), producer.0), time_ms);
             }
-            Event::PartitionCount { group, producer, topic, to, reason, .. } => {
+            Event::PartitionCount {
+                group,
+                producer,
+                topic,
+                to,
+                reason,
+                ..
+            } => {
                 let key = self.key(group, *producer, topic, PartitionIndex(WHOLE_TOPIC));
                 let reason = reason.as_ref().map(|reason| self.reasons.intern(reason));
-                self.counts.event(key, time_ms, (time_ms, *to, reason), KEPT_MAX);
+                self.counts
+                    .event(key, time_ms, (time_ms, *to, reason), KEPT_MAX);
             }
-            Event::LeaderSeen { group, producer, topic, partition, from, to, .. } => {
+            Event::LeaderSeen {
+                group,
+                producer,
+                topic,
+                partition,
+                from,
+                to,
+                ..
+            } => {
                 let key = self.key(group, *producer, topic, *partition);
-                let capacity = if from.is_some() { KEPT_MAX } else { KEPT_FROM_FIRST_MAX };
-                self.leaders.event(key, time_ms, (time_ms, to.map(|node| node.0)), capacity);
+                let capacity = if from.is_some() {
+                    KEPT_MAX
+                } else {
+                    KEPT_FROM_FIRST_MAX
+                };
+                self.leaders
+                    .event(key, time_ms, (time_ms, to.map(|node| node.0)), capacity);
             }
             _ => {}
         }
     }
 
-    fn key(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Key {
-        (self.groups.intern(group), producer.0, self.topics.intern(topic.as_str()), partition.0)
+    fn key(
+        &mut self,
+        group: &str,
+        producer: ProducerIndex,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Key {
+        (
+            self.groups.intern(group),
+            producer.0,
+            self.topics.intern(topic.as_str()),
+            partition.0,
+        )
     }
 
-    /// Selects the lanes to show: stale partition counts and pairs with the longest outages first, then lanes with the most changes.
+    /// Selects the lanes to show: stale partition counts and pairs with the longest outages first,
+    /// then lanes with the most changes.
     pub(super) fn finding(&self, outage: Outage<'_>) -> Caches {
-        let of_pair =
-            |(group, producer, topic, partition): &Key| outage(self.groups.name(*group), *producer, self.topics.name(*topic), *partition);
+        let of_pair = |(group, producer, topic, partition): &Key| {
+            outage(
+                self.groups.name(*group),
+                *producer,
+                self.topics.name(*topic),
+                *partition,
+            )
+        };
         let grown = self.grown();
-        let (counts, counts_left_out) = self.counts.shown(|key| i64::from(self.is_behind(key, &grown)));
+        let (counts, counts_left_out) = self
+            .counts
+            .shown(|key| i64::from(self.is_behind(key, &grown)));
         let (leaders, leaders_left_out) = self.leaders.shown(of_pair);
         Caches {
-            counts: counts.into_iter().map(|(key, lane)| self.count_lane(*key, lane)).collect(),
+            counts: counts
+                .into_iter()
+                .map(|(key, lane)| self.count_lane(*key, lane))
+                .collect(),
             counts_left_out,
             counts_refused: self.counts.dropped,
-            leaders: leaders.into_iter().map(|(key, lane)| self.leader_lane(*key, lane)).collect(),
+            leaders: leaders
+                .into_iter()
+                .map(|(key, lane)| self.leader_lane(*key, lane))
+                .collect(),
             leaders_left_out,
             leaders_refused: self.leaders.dropped,
             unreported: self.unreported(),
@@ -129,9 +185,19 @@ impl CacheSeries {
 
     /// Whether another cache had more partitions while this producer was still running.
     fn is_behind(&self, key: &Key, grown: &BTreeMap<usize, (u32, i64)>) -> bool {
-        let last = self.counts.lanes.get(key).and_then(|lane| lane.events.last());
-        let (Some((_, count, _)), Some((highest, since_ms))) = (last, grown.get(&key.2)) else { return false };
-        count < highest && self.ended_ms.get(&(key.0, key.1)).is_none_or(|ended_ms| ended_ms > since_ms)
+        let last = self
+            .counts
+            .lanes
+            .get(key)
+            .and_then(|lane| lane.events.last());
+        let (Some((_, count, _)), Some((highest, since_ms))) = (last, grown.get(&key.2)) else {
+            return false;
+        };
+        count < highest
+            && self
+                .ended_ms
+                .get(&(key.0, key.1))
+                .is_none_or(|ended_ms| ended_ms > since_ms)
     }
 
     fn unreported(&self) -> Vec<UnreportedCaches> {
@@ -146,13 +212,21 @@ impl CacheSeries {
                 leaders: clients.saturating_sub(leaders),
             }
         };
-        self.clients.iter().map(of_group).filter(|unreported| unreported.counts + unreported.leaders > 0).collect()
+        self.clients
+            .iter()
+            .map(of_group)
+            .filter(|unreported| unreported.counts + unreported.leaders > 0)
+            .collect()
     }
 
     /// The time after which a lane's last event is no longer known to be valid.
     fn known_until_ms<E>(&self, (group, producer, ..): Key, lane: &CacheLane<E>) -> Option<i64> {
         let ended_ms = self.ended_ms.get(&(group, producer)).copied();
-        lane.dropped.iter().map(|dropped| dropped.first_ms).chain(ended_ms).min()
+        lane.dropped
+            .iter()
+            .map(|dropped| dropped.first_ms)
+            .chain(ended_ms)
+            .min()
     }
 
     fn count_lane(&self, key: Key, lane: &CacheLane<(i64, u32, Option<usize>)>) -> CountLane {
@@ -162,7 +236,11 @@ impl CacheSeries {
             group: self.groups.name(group).to_owned(),
             producer,
             topic: self.topics.name(topic).to_owned(),
-            events: lane.events.iter().map(|(time_ms, count, number)| (*time_ms, *count, number.map(reason))).collect(),
+            events: lane
+                .events
+                .iter()
+                .map(|(time_ms, count, number)| (*time_ms, *count, number.map(reason)))
+                .collect(),
             events_left_out: lane.dropped.as_ref().map_or(0, |dropped| dropped.count),
             known_until_ms: self.known_until_ms(key, lane),
         }
@@ -184,7 +262,11 @@ impl CacheSeries {
 
 impl<E> Default for CacheLanes<E> {
     fn default() -> Self {
-        Self { lanes: BTreeMap::new(), dropped: 0, reporting: BTreeSet::new() }
+        Self {
+            lanes: BTreeMap::new(),
+            dropped: 0,
+            reporting: BTreeSet::new(),
+        }
     }
 }
 
@@ -196,11 +278,21 @@ impl<E> CacheLanes<E> {
             self.dropped += 1;
             return;
         }
-        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::new(), dropped: None });
+        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane {
+            events: Vec::new(),
+            dropped: None,
+        });
         if lane.events.len() < EVENTS_MAX {
             push_compact(&mut lane.events, event);
         } else {
-            lane.dropped.get_or_insert_with(|| Box::new(DroppedEvents { count: 0, first_ms: time_ms })).count += 1;
+            lane.dropped
+                .get_or_insert_with(|| {
+                    Box::new(DroppedEvents {
+                        count: 0,
+                        first_ms: time_ms,
+                    })
+                })
+                .count += 1;
         }
     }
 
@@ -208,16 +300,31 @@ impl<E> CacheLanes<E> {
         self.reporting.range((group, 0)..=(group, u32::MAX)).count() as u64
     }
 
-    /// Returns the sorted lanes to show and the number of stored lanes omitted. Changed and unchanged lanes can each claim half of the
-    /// limit, because a stale cache is visible only next to one that was updated.
+    /// Returns the sorted lanes to show and the number of stored lanes omitted. Changed and
+    /// unchanged lanes can each claim half of the limit, because a stale cache is visible only next
+    /// to one that was updated.
     fn shown(&self, weight: impl Fn(&Key) -> i64) -> (Vec<(&Key, &CacheLane<E>)>, u64) {
-        let mut order: Vec<_> = self.lanes.iter().map(|(key, lane)| (weight(key), key, lane)).collect();
+        let mut order: Vec<_> = self
+            .lanes
+            .iter()
+            .map(|(key, lane)| (weight(key), key, lane))
+            .collect();
         order.order_by_key(|(weight, _, lane)| std::cmp::Reverse((*weight, lane.events.len())));
-        let (changed, mut unchanged): (Vec<_>, Vec<_>) = order.into_iter().partition(|(_, _, lane)| lane.events.len() > 1);
+        let (changed, mut unchanged): (Vec<_>, Vec<_>) = order
+            .into_iter()
+            .partition(|(_, _, lane)| lane.events.len() > 1);
         unchanged.truncate(SHOWN_MAX - changed.len().min(SHOWN_MAX / 2));
         unchanged.extend(changed);
-        let shown = within_bounds(unchanged, |(_, _, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
-        let mut shown: Vec<_> = shown.into_iter().map(|(_, key, lane)| (key, lane)).collect();
+        let shown = within_bounds(
+            unchanged,
+            |(_, _, lane)| lane.events.len(),
+            SHOWN_MAX,
+            SHOWN_EVENTS_MAX,
+        );
+        let mut shown: Vec<_> = shown
+            .into_iter()
+            .map(|(_, key, lane)| (key, lane))
+            .collect();
         shown.order_by_key(|(key, _)| **key);
         let left_out = (self.lanes.len() - shown.len()) as u64;
         (shown, left_out)

@@ -1,7 +1,7 @@
 //! Chart data for a run: time series, percentile curves, state lanes and an outage map.
 //!
-//! Times are in milliseconds since the start of `steady`. `None` means unknown and is drawn as a gap, never as 0. The report's script reads
-//! these field names, so they must stay stable.
+//! Times are in milliseconds since the start of `steady`. `None` means unknown and is drawn as a
+//! gap, never as 0. The report's script reads these field names, so they must stay stable.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +65,8 @@ pub(crate) struct Timeline {
     pub(crate) generator: GeneratorLines,
 }
 
-/// A producer group over time. Counts are per second; gauges and maxima are the highest value in the bucket.
+/// A producer group over time. Counts are per second; gauges and maxima are the highest value in
+/// the bucket.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub(crate) struct GroupLines {
     /// Group name.
@@ -174,11 +175,13 @@ pub(crate) struct PercentileCurve {
 pub(crate) struct Lanes {
     /// Sorted by topic and partition.
     pub(crate) topics: Vec<Lane>,
-    /// Number of partitions omitted because of the limit. Those with the fewest changes are omitted first.
+    /// Number of partitions omitted because of the limit. Those with the fewest changes are omitted
+    /// first.
     pub(crate) left_out: u64,
 }
 
-/// Time, leader, leader epoch, ISR and replica count. No leader and no epoch means that the topic was deleted.
+/// Time, leader, leader epoch, ISR and replica count. No leader and no epoch means that the topic
+/// was deleted.
 pub(crate) type PartitionEvent = (i64, Option<i32>, Option<i32>, Vec<i32>, usize);
 
 /// A partition over time.
@@ -192,8 +195,8 @@ pub(crate) struct Lane {
     pub(crate) events: Vec<PartitionEvent>,
     /// Number of events omitted because of the limit.
     pub(crate) events_left_out: u64,
-    /// When the state becomes unknown, because an event was dropped or the metadata log was no longer followed. `None` if the last event is
-    /// valid until the end.
+    /// When the state becomes unknown, because an event was dropped or the metadata log was no
+    /// longer followed. `None` if the last event is valid until the end.
     pub(crate) known_until_ms: Option<i64>,
     /// As reported by the leader at the end of a second.
     pub(crate) high_watermark: Vec<(i64, Option<i64>)>,
@@ -245,8 +248,8 @@ pub(crate) struct CountLane {
     pub(crate) events: Vec<(i64, u32, Option<String>)>,
     /// Number of events omitted because of the limit.
     pub(crate) events_left_out: u64,
-    /// When the state becomes unknown, because an event was dropped or the producer stopped. `None` if the last event is valid until the
-    /// end.
+    /// When the state becomes unknown, because an event was dropped or the producer stopped. `None`
+    /// if the last event is valid until the end.
     pub(crate) known_until_ms: Option<i64>,
 }
 
@@ -274,17 +277,20 @@ pub(crate) struct LeaderLane {
 pub(crate) struct OutageMap {
     /// Producers.
     pub(crate) rows: Vec<OutageRow>,
-    /// Number of producers omitted because of the limit. Those with the shortest maximum outage are omitted first.
+    /// Number of producers omitted because of the limit. Those with the shortest maximum outage are
+    /// omitted first.
     pub(crate) rows_left_out: u64,
     /// Partitions.
     pub(crate) columns: Vec<OutageColumn>,
     /// Number of partitions omitted, chosen in the same way.
     pub(crate) columns_left_out: u64,
-    /// When each pair's first record was due, by row and column. `None` if the pair had no records and so cannot have an outage.
+    /// When each pair's first record was due, by row and column. `None` if the pair had no records
+    /// and so cannot have an outage.
     pub(crate) first_due_ms: Vec<Points<i64>>,
     /// Steps with outages, in firing order.
     pub(crate) steps: Vec<OutageStep>,
-    /// Number of steps omitted: those with the shortest maximum outage, and those with outages only in omitted rows or columns.
+    /// Number of steps omitted: those with the shortest maximum outage, and those with outages only
+    /// in omitted rows or columns.
     pub(crate) steps_left_out: u64,
     /// Number of outages omitted because of any of these limits.
     pub(crate) left_out: u64,
@@ -320,7 +326,8 @@ pub(crate) struct OutageStep {
     pub(crate) step: u32,
     /// When it was requested.
     pub(crate) requested_ms: i64,
-    /// End of the interval in which outages are attributed to the step; `None` means the end of the run.
+    /// End of the interval in which outages are attributed to the step; `None` means the end of the
+    /// run.
     pub(crate) until_ms: Option<i64>,
     /// By row and column.
     pub(crate) cells: Vec<OutageCell>,

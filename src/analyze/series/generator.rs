@@ -54,11 +54,24 @@ pub(super) struct GeneratorSeries {
 }
 
 impl GeneratorSeries {
-    pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &GeneratorSecond, histograms: &Histograms) {
-        let before = self.last.insert(worker, (second.second, second.cpu_us_total));
+    pub(super) fn add(
+        &mut self,
+        bucket: i64,
+        worker: u32,
+        second: &GeneratorSecond,
+        histograms: &Histograms,
+    ) {
+        let before = self
+            .last
+            .insert(worker, (second.second, second.cpu_us_total));
         let cpu = before.and_then(|(at, cpu_us)| {
-            let elapsed_us = u64::try_from(second.second.checked_sub(at)?).ok()?.saturating_mul(1_000_000);
-            Some(CpuTime { cpu_us: second.cpu_us_total.checked_sub(cpu_us)?, elapsed_us })
+            let elapsed_us = u64::try_from(second.second.checked_sub(at)?)
+                .ok()?
+                .saturating_mul(1_000_000);
+            Some(CpuTime {
+                cpu_us: second.cpu_us_total.checked_sub(cpu_us)?,
+                elapsed_us,
+            })
         });
         let sample = GeneratorBucket {
             lateness: Sketch::of(histograms.lateness.as_ref()),
@@ -73,7 +86,11 @@ impl GeneratorSeries {
     }
 
     pub(super) fn finding(&self, scale: Scale) -> GeneratorLines {
-        let lateness = |at: usize| self.line.values(scale, |sample| sample.lateness.quantiles().map(|quantiles| quantiles[at]));
+        let lateness = |at: usize| {
+            self.line.values(scale, |sample| {
+                sample.lateness.quantiles().map(|quantiles| quantiles[at])
+            })
+        };
         GeneratorLines {
             lateness_p50_us: lateness(0),
             lateness_p99_us: lateness(1),

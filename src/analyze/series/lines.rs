@@ -17,7 +17,10 @@ pub(super) struct Lines<K, T> {
 
 impl<K, T> Default for Lines<K, T> {
     fn default() -> Self {
-        Self { lines: Vec::new(), dropped: BTreeSet::new() }
+        Self {
+            lines: Vec::new(),
+            dropped: BTreeSet::new(),
+        }
     }
 }
 
@@ -72,7 +75,11 @@ mod tests {
                 *line += 1;
             }
         }
-        let names: Vec<u32> = lines.in_order().into_iter().map(|(name, _)| *name).collect();
+        let names: Vec<u32> = lines
+            .in_order()
+            .into_iter()
+            .map(|(name, _)| *name)
+            .collect();
         assert_eq!((names, lines.left_out()), ((4..16).collect(), 4));
         assert!(lines.iter().all(|(_, line)| *line == 2));
     }

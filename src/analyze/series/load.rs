@@ -21,7 +21,12 @@ struct Gauge(BTreeMap<u32, u64>);
 
 impl Gauge {
     fn of(worker: u32, value: Option<u64>) -> Self {
-        Self(value.map(|value| (worker, value)).into_iter().collect_tree())
+        Self(
+            value
+                .map(|value| (worker, value))
+                .into_iter()
+                .collect_tree(),
+        )
     }
 
     fn total(&self) -> Option<u64> {
@@ -67,9 +72,17 @@ pub(super) struct GroupSeries {
 }
 
 impl GroupSeries {
-    pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &GroupSecond, histograms: &Histograms) {
+    pub(super) fn add(
+        &mut self,
+        bucket: i64,
+        worker: u32,
+        second: &GroupSecond,
+        histograms: &Histograms,
+    ) {
         let mut requests = Known::default();
-        requests.add(second.metadata_requests.clone(), |sum, by_reason| *sum = by_reason);
+        requests.add(second.metadata_requests.clone(), |sum, by_reason| {
+            *sum = by_reason
+        });
         let load = GroupBucket {
             samples: SampleCount::once(worker),
             counts: second.counts,
@@ -87,11 +100,18 @@ impl GroupSeries {
     }
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> GroupLines {
-        let rate = |count: fn(&Totals) -> u64| self.line.values(scale, |load| Number::rate(count(&load.counts), load.samples.seconds()));
-        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Points<u64> {
-            self.line.values(scale, |load| of(load).quantiles().map(|quantiles| quantiles[at]))
+        let rate = |count: fn(&Totals) -> u64| {
+            self.line.values(scale, |load| {
+                Number::rate(count(&load.counts), load.samples.seconds())
+            })
         };
-        let [response, service]: [fn(&GroupBucket) -> &Sketch; 2] = [|load| &load.response, |load| &load.service];
+        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Points<u64> {
+            self.line.values(scale, |load| {
+                of(load).quantiles().map(|quantiles| quantiles[at])
+            })
+        };
+        let [response, service]: [fn(&GroupBucket) -> &Sketch; 2] =
+            [|load| &load.response, |load| &load.service];
         GroupLines {
             name: name.to_owned(),
             due: rate(|counts| counts.due),
@@ -112,14 +132,28 @@ impl GroupSeries {
 
     /// Request rate per reason; `None` if no bucket has a count.
     fn requests(&self, scale: Scale) -> Option<BTreeMap<String, Points<Number>>> {
-        let counted = || scale.buckets().filter_map(|bucket| self.line.get(bucket)?.requests.get());
+        let counted = || {
+            scale
+                .buckets()
+                .filter_map(|bucket| self.line.get(bucket)?.requests.get())
+        };
         counted().next()?;
         let reasons: BTreeSet<&String> = counted().flat_map(BTreeMap::keys).collect_tree();
         let rate = |load: &GroupBucket, reason: &str| {
             let count = load.requests.get()?.get(reason).copied().unwrap_or(0);
             Number::rate(count, load.samples.seconds())
         };
-        Some(reasons.into_iter().map(|reason| (reason.clone(), self.line.values(scale, |load| rate(load, reason)))).collect_tree())
+        Some(
+            reasons
+                .into_iter()
+                .map(|reason| {
+                    (
+                        reason.clone(),
+                        self.line.values(scale, |load| rate(load, reason)),
+                    )
+                })
+                .collect_tree(),
+        )
     }
 }
 
@@ -145,7 +179,14 @@ pub(super) struct RequesterSeries {
 
 impl RequesterSeries {
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &RequesterSecond) {
-        self.line.add(bucket, RequesterBucket { samples: SampleCount::once(worker), sent: second.sent, failed: second.failed });
+        self.line.add(
+            bucket,
+            RequesterBucket {
+                samples: SampleCount::once(worker),
+                sent: second.sent,
+                failed: second.failed,
+            },
+        );
     }
 
     pub(super) fn halve(&mut self) {
@@ -153,8 +194,15 @@ impl RequesterSeries {
     }
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> RequesterLines {
-        let rate =
-            |count: fn(&RequesterBucket) -> u64| self.line.values(scale, |value| Number::rate(count(value), value.samples.seconds()));
-        RequesterLines { name: name.to_owned(), sent: rate(|requests| requests.sent), failed: rate(|requests| requests.failed) }
+        let rate = |count: fn(&RequesterBucket) -> u64| {
+            self.line.values(scale, |value| {
+                Number::rate(count(value), value.samples.seconds())
+            })
+        };
+        RequesterLines {
+            name: name.to_owned(),
+            sent: rate(|requests| requests.sent),
+            failed: rate(|requests| requests.failed),
+        }
     }
 }

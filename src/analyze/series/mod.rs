@@ -1,7 +1,8 @@
-//! Time series for a run's charts: load, nodes, partitions, metadata caches and the outage map. `report::html` renders them.
+//! Time series for a run's charts: load, nodes, partitions, metadata caches and the outage map.
+//! `report::html` renders them.
 //!
-//! Memory is bounded. Long runs get wider buckets (`scale`), and if there are too many lanes, the most active ones are kept. Dropped data
-//! is counted in `left_out`.
+//! Memory is bounded. Long runs get wider buckets (`scale`), and if there are too many lanes, the
+//! most active ones are kept. Dropped data is counted in `left_out`.
 
 mod caches;
 pub(crate) mod charts;
@@ -59,7 +60,9 @@ impl Series {
                 }
                 self.caches.fold(timed);
             }
-            Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => self.phases.push((*phase, millis(timed.time_us))),
+            Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => {
+                self.phases.push((*phase, millis(timed.time_us)))
+            }
             Event::Second(second) => {
                 let bucket = self.bucket(second.second);
                 if let Some(group) = self.groups.line(&second.group) {
@@ -109,9 +112,15 @@ impl Series {
 
     pub(crate) fn finding(&self, analysis: &Analysis) -> SeriesFinding {
         let scale = self.scale;
-        let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
+        let time_ms: Vec<i64> = scale
+            .buckets()
+            .map(|bucket| scale.begin_ms(bucket))
+            .collect();
         let to_ms = millis(analysis.end_us());
-        let begins = time_ms.first().into_iter().chain(self.phases.first().map(|(_, begin_ms)| begin_ms));
+        let begins = time_ms
+            .first()
+            .into_iter()
+            .chain(self.phases.first().map(|(_, begin_ms)| begin_ms));
         let longest = outages::longest(&analysis.intervals, &analysis.attribution().step_outages);
         SeriesFinding {
             from_ms: begins.copied().min().unwrap_or(0),
@@ -119,9 +128,17 @@ impl Series {
             phases: self.spans(to_ms),
             timeline: Timeline {
                 bucket_ms: scale.width_ms(),
-                groups: self.groups.iter().map(|(name, group)| group.finding(name, scale)).collect(),
+                groups: self
+                    .groups
+                    .iter()
+                    .map(|(name, group)| group.finding(name, scale))
+                    .collect(),
                 groups_left_out: self.groups.left_out(),
-                requesters: self.requesters.iter().map(|(name, group)| group.finding(name, scale)).collect(),
+                requesters: self
+                    .requesters
+                    .iter()
+                    .map(|(name, group)| group.finding(name, scale))
+                    .collect(),
                 requesters_left_out: self.requesters.left_out(),
                 generator: self.generator.finding(scale),
                 time_ms: time_ms.clone(),
@@ -129,7 +146,12 @@ impl Series {
             brokers: NodeLines {
                 time_ms,
                 bucket_ms: scale.width_ms(),
-                nodes: self.nodes.in_order().into_iter().map(|(node, line)| line.finding(node.0, scale)).collect(),
+                nodes: self
+                    .nodes
+                    .in_order()
+                    .into_iter()
+                    .map(|(node, line)| line.finding(node.0, scale))
+                    .collect(),
                 left_out: self.nodes.left_out(),
             },
             percentiles: self
@@ -140,9 +162,19 @@ impl Series {
                 .collect(),
             partitions: self.lanes.finding(scale),
             caches: self.caches.finding(&|group, producer, topic, partition| {
-                let pair = analysis.intervals.groups.find(group).zip(analysis.intervals.topics.find(topic));
-                let pair = pair.map(|(group, topic)| Pair { group, producer, topic, partition });
-                pair.and_then(|pair| longest.get(&pair).copied()).unwrap_or(0)
+                let pair = analysis
+                    .intervals
+                    .groups
+                    .find(group)
+                    .zip(analysis.intervals.topics.find(topic));
+                let pair = pair.map(|(group, topic)| Pair {
+                    group,
+                    producer,
+                    topic,
+                    partition,
+                });
+                pair.and_then(|pair| longest.get(&pair).copied())
+                    .unwrap_or(0)
             }),
             outages: outages::map(analysis),
         }
@@ -150,9 +182,24 @@ impl Series {
 
     /// Each phase lasts until the next one starts, and the last until `end_ms`.
     fn spans(&self, end_ms: i64) -> Vec<PhaseSpan> {
-        let ends = self.phases.iter().skip(1).map(|(_, begin_ms)| *begin_ms).chain([end_ms]);
-        let named = self.phases.iter().zip(ends).filter_map(|((phase, from_ms), to_ms)| Some((phase_name(*phase)?, *from_ms, to_ms)));
-        named.map(|(name, from_ms, to_ms)| PhaseSpan { name, from_ms, to_ms }).collect()
+        let ends = self
+            .phases
+            .iter()
+            .skip(1)
+            .map(|(_, begin_ms)| *begin_ms)
+            .chain([end_ms]);
+        let named = self
+            .phases
+            .iter()
+            .zip(ends)
+            .filter_map(|((phase, from_ms), to_ms)| Some((phase_name(*phase)?, *from_ms, to_ms)));
+        named
+            .map(|(name, from_ms, to_ms)| PhaseSpan {
+                name,
+                from_ms,
+                to_ms,
+            })
+            .collect()
     }
 }
 

@@ -20,7 +20,8 @@ struct NodeBucket {
 impl Merge for NodeBucket {
     fn merge(&mut self, later: Self) {
         // Keep an abnormal state even if it covers only part of the bucket.
-        let is_usual = |state: &Option<String>| state.as_deref().is_none_or(|state| state == RUNNING);
+        let is_usual =
+            |state: &Option<String>| state.as_deref().is_none_or(|state| state == RUNNING);
         if later.state.is_some() && (is_usual(&self.state) || !is_usual(&later.state)) {
             self.state = later.state;
         }
@@ -42,7 +43,9 @@ impl NodeSeries {
         let usage = seen.usage.unwrap_or_default();
         let before = self.last.replace((seen.second, usage));
         let before = before.filter(|(second, _)| second.checked_add(1) == Some(seen.second));
-        let cpu = before.and_then(|(_, before)| usage.cpu_since(&before)).map(|(cpu_us, elapsed_us)| CpuTime { cpu_us, elapsed_us });
+        let cpu = before
+            .and_then(|(_, before)| usage.cpu_since(&before))
+            .map(|(cpu_us, elapsed_us)| CpuTime { cpu_us, elapsed_us });
         let seen = NodeBucket {
             state: seen.state.clone(),
             cpu: cpu.unwrap_or_default(),

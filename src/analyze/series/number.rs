@@ -1,4 +1,5 @@
-//! Compact serialization of chart values, of which a report has tens of thousands: integers without decimals, other values with two.
+//! Compact serialization of chart values, of which a report has tens of thousands: integers without
+//! decimals, other values with two.
 
 use serde::{Serialize, Serializer};
 
@@ -36,9 +37,16 @@ mod tests {
 
     #[test]
     fn integers_have_no_decimals_and_other_values_have_two() {
-        let numbers = [(100, 1), (1, 3), (0, 5), (200, 16)].map(|(count, seconds)| Number::rate(count, seconds));
-        assert_eq!(serde_json::to_string(&numbers).unwrap(), "[100,0.33,0,12.5]");
+        let numbers = [(100, 1), (1, 3), (0, 5), (200, 16)]
+            .map(|(count, seconds)| Number::rate(count, seconds));
+        assert_eq!(
+            serde_json::to_string(&numbers).unwrap(),
+            "[100,0.33,0,12.5]"
+        );
         assert_eq!(Number::rate(1, 0), None);
-        assert_eq!(serde_json::to_string(&Number::rate(1, 256)).unwrap(), "0.0039");
+        assert_eq!(
+            serde_json::to_string(&Number::rate(1, 256)).unwrap(),
+            "0.0039"
+        );
     }
 }

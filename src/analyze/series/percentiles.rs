@@ -6,7 +6,8 @@ use crate::analyze::load::GroupLoad;
 use crate::analyze::parts::RunPart;
 use crate::record::histogram::LatencyHistogram;
 
-/// Tail sizes, in percent, at which the curve has points. The pattern repeats for each further nine.
+/// Tail sizes, in percent, at which the curve has points. The pattern repeats for each further
+/// nine.
 const ABOVE: [f64; 9] = [100.0, 90.0, 75.0, 60.0, 50.0, 40.0, 30.0, 20.0, 15.0];
 
 /// Maximum number of nines. A run has too few records to resolve more.
@@ -17,16 +18,35 @@ type NamedWindow = (&'static str, fn(RunPart) -> bool);
 
 /// All curves of a group; none for a window without records.
 pub(super) fn curves(group: &str, load: &GroupLoad) -> Vec<PercentileCurve> {
-    let windows: [NamedWindow; 2] = [("baseline", |part| part == RunPart::Baseline), ("after", RunPart::is_after)];
+    let windows: [NamedWindow; 2] = [
+        ("baseline", |part| part == RunPart::Baseline),
+        ("after", RunPart::is_after),
+    ];
     let of_window = |(window, is_in): NamedWindow| {
-        let loads = || load.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
+        let loads = || {
+            load.parts()
+                .filter(move |(part, _)| is_in(*part))
+                .map(|(_, load)| load)
+        };
         let kinds = [
-            ("response", merged(loads().filter_map(|load| load.response_ok.as_ref()))),
-            ("service", merged(loads().filter_map(|load| load.service_ok.as_ref()))),
+            (
+                "response",
+                merged(loads().filter_map(|load| load.response_ok.as_ref())),
+            ),
+            (
+                "service",
+                merged(loads().filter_map(|load| load.service_ok.as_ref())),
+            ),
         ];
         kinds.into_iter().filter_map(move |(kind, histogram)| {
             let histogram = histogram.filter(|histogram| !histogram.is_empty())?;
-            Some(PercentileCurve { group: group.to_owned(), window, kind, count: histogram.count(), points: points(&histogram) })
+            Some(PercentileCurve {
+                group: group.to_owned(),
+                window,
+                kind,
+                count: histogram.count(),
+                points: points(&histogram),
+            })
         })
     };
     windows.into_iter().flat_map(of_window).collect()
@@ -63,9 +83,18 @@ mod tests {
         }
         histogram.record(70_003);
         let points = points(&histogram);
-        assert_eq!((points[0], points.last()), ((0.0, 1), Some(&(100.0, 70_003))));
-        assert!(points.contains(&(50.0, 501)) && points.contains(&(98.0, 981)), "{points:?}");
-        assert!(points.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1), "{points:?}");
+        assert_eq!(
+            (points[0], points.last()),
+            ((0.0, 1), Some(&(100.0, 70_003)))
+        );
+        assert!(
+            points.contains(&(50.0, 501)) && points.contains(&(98.0, 981)),
+            "{points:?}"
+        );
+        assert!(
+            points.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1),
+            "{points:?}"
+        );
         assert!(points[points.len() - 2].0 < 99.95, "{points:?}");
         let mut single = LatencyHistogram::new();
         single.record(5);

@@ -1,5 +1,5 @@
-//! The number of seconds sampled in a bucket, used as the divisor for rates. The last bucket of a killed run is incomplete, and several
-//! workers report the same second.
+//! The number of seconds sampled in a bucket, used as the divisor for rates. The last bucket of a
+//! killed run is incomplete, and several workers report the same second.
 
 use std::collections::BTreeMap;
 
@@ -36,9 +36,17 @@ mod tests {
     #[test]
     fn a_second_that_several_workers_report_counts_once() {
         let mut samples = SampleCount::once(0);
-        for more in [SampleCount::once(1), SampleCount::once(0), SampleCount::once(1), SampleCount::once(0)] {
+        for more in [
+            SampleCount::once(1),
+            SampleCount::once(0),
+            SampleCount::once(1),
+            SampleCount::once(0),
+        ] {
             samples.merge(more);
         }
-        assert_eq!((samples.seconds(), SampleCount::default().seconds()), (3, 0));
+        assert_eq!(
+            (samples.seconds(), SampleCount::default().seconds()),
+            (3, 0)
+        );
     }
 }

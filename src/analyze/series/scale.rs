@@ -1,5 +1,5 @@
-//! The time scale shared by all series: at most [`BUCKETS_MAX`] buckets of whole seconds. When a run outgrows it, the bucket width doubles
-//! and every series merges its buckets in pairs.
+//! The time scale shared by all series: at most [`BUCKETS_MAX`] buckets of whole seconds. When a
+//! run outgrows it, the bucket width doubles and every series merges its buckets in pairs.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -19,7 +19,10 @@ pub(super) struct Scale {
 
 impl Default for Scale {
     fn default() -> Self {
-        Self { span: None, width: 1 }
+        Self {
+            span: None,
+            width: 1,
+        }
     }
 }
 
@@ -46,7 +49,9 @@ impl Scale {
 
     /// All buckets in order, including empty ones.
     pub(super) fn buckets(self) -> impl Iterator<Item = i64> + Clone {
-        let (first, last) = self.span.map_or((0, -1), |(first, last)| (self.bucket(first), self.bucket(last)));
+        let (first, last) = self.span.map_or((0, -1), |(first, last)| {
+            (self.bucket(first), self.bucket(last))
+        });
         first..=last
     }
 
@@ -72,7 +77,9 @@ pub(super) struct Line<T> {
 
 impl<T> Default for Line<T> {
     fn default() -> Self {
-        Self { buckets: BTreeMap::new() }
+        Self {
+            buckets: BTreeMap::new(),
+        }
     }
 }
 
@@ -98,8 +105,15 @@ impl<T: Merge> Line<T> {
     }
 
     /// Extracts a metric from each bucket; `None` for empty buckets.
-    pub(super) fn values<F>(&self, scale: Scale, metric: impl Fn(&T) -> Option<F>) -> Vec<Option<F>> {
-        scale.buckets().map(|bucket| self.get(bucket).and_then(&metric)).collect()
+    pub(super) fn values<F>(
+        &self,
+        scale: Scale,
+        metric: impl Fn(&T) -> Option<F>,
+    ) -> Vec<Option<F>> {
+        scale
+            .buckets()
+            .map(|bucket| self.get(bucket).and_then(&metric))
+            .collect()
     }
 }
 
@@ -131,7 +145,10 @@ mod tests {
     #[test]
     fn a_short_run_has_a_bucket_per_second_and_gaps_are_unknown() {
         let (scale, line) = line([-2, -1, 1].into_iter());
-        assert_eq!(line.values(scale, |sum| Some(sum.0)), [Some(1), Some(1), None, Some(1)]);
+        assert_eq!(
+            line.values(scale, |sum| Some(sum.0)),
+            [Some(1), Some(1), None, Some(1)]
+        );
         assert_eq!((scale.begin_ms(-2), scale.width_ms()), (-2_000, 1_000));
     }
 
@@ -139,13 +156,24 @@ mod tests {
     fn a_long_run_has_wider_buckets_and_loses_nothing() {
         let (scale, line) = line(-30..7_200);
         let values = line.values(scale, |sum| Some(sum.0));
-        assert!(values.len() <= 600 && values.len() > 300, "{}", values.len());
-        assert_eq!((scale.width_ms(), values.iter().flatten().sum::<u64>()), (16_000, 7_230));
+        assert!(
+            values.len() <= 600 && values.len() > 300,
+            "{}",
+            values.len()
+        );
+        assert_eq!(
+            (scale.width_ms(), values.iter().flatten().sum::<u64>()),
+            (16_000, 7_230)
+        );
     }
 
     #[test]
     fn extreme_seconds_from_a_corrupt_file_do_not_overflow() {
         let (scale, _) = line([0, i64::MAX, i64::MIN].into_iter());
-        assert!(scale.buckets().count() <= 600, "{}", scale.buckets().count());
+        assert!(
+            scale.buckets().count() <= 600,
+            "{}",
+            scale.buckets().count()
+        );
     }
 }

@@ -1,5 +1,6 @@
-//! Quantiles of a bucket. A full histogram for each of hundreds of buckets would use too much memory, so only the observed values are
-//! stored, to within 1%. The maximum is exact, as are all quantiles of a one-second bucket.
+//! Quantiles of a bucket. A full histogram for each of hundreds of buckets would use too much
+//! memory, so only the observed values are stored, to within 1%. The maximum is exact, as are all
+//! quantiles of a one-second bucket.
 
 use super::scale::Merge;
 use crate::ordering::Order;
@@ -23,10 +24,24 @@ pub(super) struct Sketch {
 impl Sketch {
     /// `None` gives an empty sketch.
     pub(super) fn of(histogram: Option<&LatencyHistogram>) -> Self {
-        let Some(histogram) = histogram else { return Self::default() };
-        let values = Counts::of(histogram.values().map(|(value_us, count)| (rounded(value_us), count)).collect());
-        let exact = histogram.quantile_us(0.5).zip(histogram.quantile_us(0.99)).map(|(p50, p99)| [p50, p99]);
-        Self { values, max_us: histogram.max_us(), exact }
+        let Some(histogram) = histogram else {
+            return Self::default();
+        };
+        let values = Counts::of(
+            histogram
+                .values()
+                .map(|(value_us, count)| (rounded(value_us), count))
+                .collect(),
+        );
+        let exact = histogram
+            .quantile_us(0.5)
+            .zip(histogram.quantile_us(0.99))
+            .map(|(p50, p99)| [p50, p99]);
+        Self {
+            values,
+            max_us: histogram.max_us(),
+            exact,
+        }
     }
 
     /// `None` if the sketch is empty.
@@ -60,12 +75,17 @@ impl Merge for Sketch {
             return;
         }
         let values = Counts::of(self.values.iter().chain(later.values.iter()).collect());
-        *self = Self { values, max_us: self.max_us.max(later.max_us), exact: None };
+        *self = Self {
+            values,
+            max_us: self.max_us.max(later.max_us),
+            exact: None,
+        };
     }
 }
 
-/// Values in ascending order with their counts, as pairs of varints: the distance from the previous value, and the count. That takes two
-/// or three bytes per value, and a run keeps hundreds of values for each of thousands of sketches.
+/// Values in ascending order with their counts, as pairs of varints: the distance from the previous
+/// value, and the count. That takes two or three bytes per value, and a run keeps hundreds of
+/// values for each of thousands of sketches.
 #[derive(Clone, Debug, Default)]
 struct Counts(Box<[u8]>);
 
@@ -85,7 +105,11 @@ impl Counts {
     }
 
     fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
-        let decode = |varint: &[u8]| varint.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f));
+        let decode = |varint: &[u8]| {
+            varint
+                .iter()
+                .rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f))
+        };
         let mut numbers = self.0.split_inclusive(|byte| *byte < 0x80).map(decode);
         let mut value = 0;
         std::iter::from_fn(move || {
@@ -107,8 +131,18 @@ mod tests {
 
     #[test]
     fn counts_are_sorted_summed_and_read_back() {
-        let counts = Counts::of(vec![(u64::MAX, 1), (128, 127), (0, 1 << 40), (128, 1), (127, 3)]);
-        assert!(counts.iter().eq([(0, 1 << 40), (127, 3), (128, 128), (u64::MAX, 1)]));
+        let counts = Counts::of(vec![
+            (u64::MAX, 1),
+            (128, 127),
+            (0, 1 << 40),
+            (128, 1),
+            (127, 3),
+        ]);
+        assert!(
+            counts
+                .iter()
+                .eq([(0, 1 << 40), (127, 3), (128, 128), (u64::MAX, 1)])
+        );
     }
 
     fn sketch(values: &[(u64, u32)]) -> Sketch {
@@ -121,7 +155,10 @@ mod tests {
 
     #[test]
     fn one_histogram_keeps_exact_quantiles_and_an_empty_sketch_has_none() {
-        assert_eq!(sketch(&[(2_001, 99), (70_003, 1)]).quantiles(), Some([2_001, 2_001, 70_003]));
+        assert_eq!(
+            sketch(&[(2_001, 99), (70_003, 1)]).quantiles(),
+            Some([2_001, 2_001, 70_003])
+        );
         assert_eq!(Sketch::of(None).quantiles(), None);
     }
 
@@ -131,7 +168,10 @@ mod tests {
         merged.merge(sketch(&[]));
         merged.merge(sketch(&[(1_000, 10), (50_000, 29), (9_000_017, 1)]));
         let [p50, p99, max] = merged.quantiles().unwrap();
-        assert!((1_000..=1_010).contains(&p50) && (50_000..=50_500).contains(&p99), "{p50} {p99}");
+        assert!(
+            (1_000..=1_010).contains(&p50) && (50_000..=50_500).contains(&p99),
+            "{p50} {p99}"
+        );
         assert_eq!(max, 9_000_017);
         let mut empty = sketch(&[]);
         empty.merge(sketch(&[(7, 1)]));

@@ -82,18 +82,41 @@ struct SecondCounts<'a> {
 
 impl ClientTraffic {
     pub(super) fn begin(&mut self, run: &RunStarted) {
-        let group =
-            |name: &str, is_requesters, clients| GroupTraffic { name: name.to_owned(), is_requesters, clients, ..GroupTraffic::default() };
-        self.groups.extend(run.groups.iter().map(|info| group(&info.name, false, info.clients())));
-        self.groups.extend(run.requesters.iter().map(|info| group(&info.name, true, info.requesters)));
+        let group = |name: &str, is_requesters, clients| GroupTraffic {
+            name: name.to_owned(),
+            is_requesters,
+            clients,
+            ..GroupTraffic::default()
+        };
+        self.groups.extend(
+            run.groups
+                .iter()
+                .map(|info| group(&info.name, false, info.clients())),
+        );
+        self.groups.extend(
+            run.requesters
+                .iter()
+                .map(|info| group(&info.name, true, info.requesters)),
+        );
     }
 
-    pub(super) fn producers(&mut self, parts: &RunParts, reported_us: i64, second: &GroupSecond) -> Result<(), HistogramError> {
+    pub(super) fn producers(
+        &mut self,
+        parts: &RunParts,
+        reported_us: i64,
+        second: &GroupSecond,
+    ) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
             reported_us,
-            requests: second.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum()),
-            by_reason: second.metadata_requests.as_ref().filter(|by_reason| !by_reason.contains_key(UNKNOWN_REASON)),
+            requests: second
+                .metadata_requests
+                .as_ref()
+                .map(|by_reason| by_reason.values().sum()),
+            by_reason: second
+                .metadata_requests
+                .as_ref()
+                .filter(|by_reason| !by_reason.contains_key(UNKNOWN_REASON)),
             request_bytes: second.metadata_request_bytes,
             response_bytes: second.metadata_response_bytes,
         };
@@ -105,7 +128,12 @@ impl ClientTraffic {
         Ok(())
     }
 
-    pub(super) fn requesters(&mut self, parts: &RunParts, reported_us: i64, second: &RequesterSecond) -> Result<(), HistogramError> {
+    pub(super) fn requesters(
+        &mut self,
+        parts: &RunParts,
+        reported_us: i64,
+        second: &RequesterSecond,
+    ) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
             reported_us,
@@ -124,9 +152,13 @@ impl ClientTraffic {
         more: SecondCounts<'_>,
         round_trips: Option<LatencyHistogram>,
     ) -> Result<(), HistogramError> {
-        let Some(group) = self.group(name, is_requesters) else { return Ok(()) };
+        let Some(group) = self.group(name, is_requesters) else {
+            return Ok(());
+        };
         let part = parts.of(more.second);
-        group.coverage.add(part, parts.covered_us(more.second, more.reported_us));
+        group
+            .coverage
+            .add(part, parts.covered_us(more.second, more.reported_us));
         let sums = group.parts.entry(part).or_default();
         let count = |(sum, peak): &mut (u64, PeakSecond), count| {
             *sum += count;
@@ -134,47 +166,72 @@ impl ClientTraffic {
         };
         sums.requests.add(more.requests, count);
         sums.by_reason.add(more.by_reason, add_all);
-        sums.request_bytes.add(more.request_bytes, |sum, bytes| *sum += bytes);
+        sums.request_bytes
+            .add(more.request_bytes, |sum, bytes| *sum += bytes);
         sums.response_bytes.add(more.response_bytes, count);
         merge(&mut sums.round_trips, round_trips)
     }
 
     /// Counts a producer's request in the second in which it was sent.
-    pub(super) fn request(&mut self, parts: &RunParts, (group, producer): (&str, ProducerIndex), reason: &str, second: i64) {
-        let Some(group) = self.group(group, false) else { return };
+    pub(super) fn request(
+        &mut self,
+        parts: &RunParts,
+        (group, producer): (&str, ProducerIndex),
+        reason: &str,
+        second: i64,
+    ) {
+        let Some(group) = self.group(group, false) else {
+            return;
+        };
         let by_client = if group.reported_until.is_some_and(|until| second <= until) {
             &mut group.parts.entry(parts.of(second)).or_default().by_client
         } else {
             group.waiting.entry(second).or_default()
         };
-        by_client.entry(producer).or_default().request(reason, second);
+        by_client
+            .entry(producer)
+            .or_default()
+            .request(reason, second);
     }
 
     /// A producer group and a requester group may have the same name.
     fn group(&mut self, name: &str, is_requesters: bool) -> Option<&mut GroupTraffic> {
-        self.groups.iter_mut().find(|known| known.name == name && known.is_requesters == is_requesters)
+        self.groups
+            .iter_mut()
+            .find(|known| known.name == name && known.is_requesters == is_requesters)
     }
 
     /// The parts that a group has reported, with repeats.
     pub(crate) fn parts(&self) -> impl Iterator<Item = RunPart> {
-        self.groups.iter().flat_map(|group| group.parts.keys().copied())
+        self.groups
+            .iter()
+            .flat_map(|group| group.parts.keys().copied())
     }
 
     /// Number of reported seconds in a part, including partial ones.
     pub(crate) fn seconds(&self, part: RunPart) -> u64 {
-        let ranges_us = self.groups.iter().flat_map(|group| group.coverage.ranges_us(move |other| other == part));
-        let seconds = ranges_us.map(|range| range.start.div_euclid(SECOND_US)..(range.end + SECOND_US - 1).div_euclid(SECOND_US));
+        let ranges_us = self
+            .groups
+            .iter()
+            .flat_map(|group| group.coverage.ranges_us(move |other| other == part));
+        let seconds = ranges_us.map(|range| {
+            range.start.div_euclid(SECOND_US)..(range.end + SECOND_US - 1).div_euclid(SECOND_US)
+        });
         length_us(seconds).unsigned_abs()
     }
 
     /// Findings for the groups that reported in this part.
     pub(crate) fn findings(&self, part: RunPart) -> Vec<ClientFinding> {
-        self.groups.iter().filter_map(|group| Some(group.finding(group.parts.get(&part)?))).collect()
+        self.groups
+            .iter()
+            .filter_map(|group| Some(group.finding(group.parts.get(&part)?)))
+            .collect()
     }
 }
 
 impl GroupTraffic {
-    /// Assigns pending requests to parts. Once a second is reported, all steps that started in it are known.
+    /// Assigns pending requests to parts. Once a second is reported, all steps that started in it
+    /// are known.
     fn assign_pending(&mut self, second: i64, parts: &RunParts) {
         self.reported_until = self.reported_until.max(Some(second));
         let later = self.waiting.split_off(&(second + 1));

@@ -32,12 +32,24 @@ impl CpuSum {
 }
 
 impl Cpus {
-    /// Adds a node's sample. Usage is the difference from the previous second, so there is none after a restart or a gap.
+    /// Adds a node's sample. Usage is the difference from the previous second, so there is none
+    /// after a restart or a gap.
     pub(super) fn fold(&mut self, part: RunPart, seen: &BrokerSecond) {
         let Some(usage) = seen.usage else { return };
-        let before = self.last.insert(seen.node, (seen.second, usage)).filter(|(second, _)| second + 1 == seen.second);
-        let Some((used_us, elapsed_us)) = before.and_then(|(_, before)| usage.cpu_since(&before)) else { return };
-        let second = CpuSum { seconds: 1, used_us, elapsed_us, tenths_max: tenths_of_percent(used_us, elapsed_us) };
+        let before = self
+            .last
+            .insert(seen.node, (seen.second, usage))
+            .filter(|(second, _)| second + 1 == seen.second);
+        let Some((used_us, elapsed_us)) = before.and_then(|(_, before)| usage.cpu_since(&before))
+        else {
+            return;
+        };
+        let second = CpuSum {
+            seconds: 1,
+            used_us,
+            elapsed_us,
+            tenths_max: tenths_of_percent(used_us, elapsed_us),
+        };
         self.sums.entry((part, seen.node)).or_default().add(second);
     }
 
@@ -45,15 +57,22 @@ impl Cpus {
         self.sums.keys().map(|(part, _)| *part)
     }
 
-    /// CPU percent over the selected parts: the mean across nodes, and the busiest second of any node.
+    /// CPU percent over the selected parts: the mean across nodes, and the busiest second of any
+    /// node.
     pub(crate) fn over(&self, is_in: impl Fn(RunPart) -> bool) -> Option<(f64, f64)> {
         let mut nodes: BTreeMap<BrokerId, CpuSum> = BTreeMap::new();
         for ((_, node), sum) in self.sums.iter().filter(|((part, _), _)| is_in(*part)) {
             nodes.entry(*node).or_default().add(*sum);
         }
-        let percents: Vec<f64> = nodes.values().map(|sum| percent(tenths_of_percent(sum.used_us, sum.elapsed_us))).collect();
+        let percents: Vec<f64> = nodes
+            .values()
+            .map(|sum| percent(tenths_of_percent(sum.used_us, sum.elapsed_us)))
+            .collect();
         let worst = nodes.values().map(|sum| sum.tenths_max).max()?;
-        Some((percents.iter().sum::<f64>() / percents.len() as f64, percent(worst)))
+        Some((
+            percents.iter().sum::<f64>() / percents.len() as f64,
+            percent(worst),
+        ))
     }
 
     pub(super) fn findings(&self, part: RunPart) -> Vec<BrokerFinding> {
@@ -87,7 +106,11 @@ mod tests {
     fn cpu_usage_needs_two_consecutive_samples() {
         let at = |second: i64, cpu_ms: u64| {
             move |seen: &mut BrokerSecond| {
-                let usage = Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: Some(cpu_ms * 1_000), ..Usage::default() };
+                let usage = Usage {
+                    read_at_us: (second + 1) * 1_000_000,
+                    cpu_us_total: Some(cpu_ms * 1_000),
+                    ..Usage::default()
+                };
                 seen.usage = Some(usage);
             }
         };
@@ -103,14 +126,36 @@ mod tests {
         let mut cpus = Cpus::default();
         for timed in &stream.events {
             if let Event::Broker(seen) = &timed.event {
-                let part = if seen.second < 4 { RunPart::Baseline } else { RunPart::After };
+                let part = if seen.second < 4 {
+                    RunPart::Baseline
+                } else {
+                    RunPart::After
+                };
                 cpus.fold(part, seen);
             }
         }
-        let [baseline] = cpus.findings(RunPart::Baseline)[..] else { panic!() };
-        assert_eq!((baseline.node, baseline.seconds, baseline.cpu_percent, baseline.cpu_percent_max), (1, 2, 30.0, 40.0));
-        let [after] = cpus.findings(RunPart::After)[..] else { panic!() };
-        assert_eq!((after.seconds, after.cpu_percent, after.cpu_percent_max), (1, 123.3, 123.3));
-        assert_eq!(cpus.parts().collect::<Vec<_>>(), [RunPart::Baseline, RunPart::After]);
+        let [baseline] = cpus.findings(RunPart::Baseline)[..] else {
+            panic!()
+        };
+        assert_eq!(
+            (
+                baseline.node,
+                baseline.seconds,
+                baseline.cpu_percent,
+                baseline.cpu_percent_max
+            ),
+            (1, 2, 30.0, 40.0)
+        );
+        let [after] = cpus.findings(RunPart::After)[..] else {
+            panic!()
+        };
+        assert_eq!(
+            (after.seconds, after.cpu_percent, after.cpu_percent_max),
+            (1, 123.3, 123.3)
+        );
+        assert_eq!(
+            cpus.parts().collect::<Vec<_>>(),
+            [RunPart::Baseline, RunPart::After]
+        );
     }
 }

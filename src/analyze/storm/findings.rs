@@ -10,7 +10,8 @@ use crate::analyze::spread::Spread;
 /// One part of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StormFinding {
-    /// `warm-up`, `baseline`, `after` (between the baseline and the first step), `step`, or `more steps` (all steps beyond the limit).
+    /// `warm-up`, `baseline`, `after` (between the baseline and the first step), `step`, or
+    /// `more steps` (all steps beyond the limit).
     pub(crate) part: String,
     /// The step number, for a `step` part.
     pub(crate) step: Option<u32>,
@@ -45,7 +46,8 @@ pub(crate) struct ClientFinding {
     pub(crate) response_bytes: Option<u64>,
     /// Peak bytes received in one second.
     pub(crate) response_bytes_per_second_max: Option<u64>,
-    /// Round-trip time, attributed to the second of the response. `None` if there were no responses.
+    /// Round-trip time, attributed to the second of the response. `None` if there were no
+    /// responses.
     pub(crate) round_trip: Option<Quantiles>,
 }
 

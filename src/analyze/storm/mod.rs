@@ -1,7 +1,8 @@
-//! Count, size and latency of all clients' Metadata requests in the baseline and after each step, with the nodes' CPU usage.
+//! Count, size and latency of all clients' Metadata requests in the baseline and after each step,
+//! with the nodes' CPU usage.
 //!
-//! Metrics are reported per second, so step intervals are whole seconds (`parts::RunParts`). `requests` has the counts over a producer's
-//! lifetime. Called by [`Analysis`](super::Analysis).
+//! Metrics are reported per second, so step intervals are whole seconds (`parts::RunParts`).
+//! `requests` has the counts over a producer's lifetime. Called by [`Analysis`](super::Analysis).
 
 pub(crate) mod aggregate;
 pub(crate) mod clients;
@@ -33,12 +34,33 @@ impl Storm {
     pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
         match &timed.event {
             Event::RunStarted(run) => self.clients.begin(run),
-            Event::Second(second) => self.unreadable += u64::from(self.clients.producers(parts, timed.time_us, second).is_err()),
-            Event::RequesterSecond(second) => self.unreadable += u64::from(self.clients.requesters(parts, timed.time_us, second).is_err()),
-            Event::MetadataRequest { group, producer, reason, round_trip_us, .. } => {
-                let sent_us = timed.time_us.saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
+            Event::Second(second) => {
+                self.unreadable += u64::from(
+                    self.clients
+                        .producers(parts, timed.time_us, second)
+                        .is_err(),
+                )
+            }
+            Event::RequesterSecond(second) => {
+                self.unreadable += u64::from(
+                    self.clients
+                        .requesters(parts, timed.time_us, second)
+                        .is_err(),
+                )
+            }
+            Event::MetadataRequest {
+                group,
+                producer,
+                reason,
+                round_trip_us,
+                ..
+            } => {
+                let sent_us = timed
+                    .time_us
+                    .saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
                 let second = sent_us.div_euclid(SECOND_US);
-                self.clients.request(parts, (group, *producer), reason, second);
+                self.clients
+                    .request(parts, (group, *producer), reason, second);
             }
             Event::Broker(seen) => self.cpu.fold(parts.of(seen.second), seen),
             _ => {}

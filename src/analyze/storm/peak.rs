@@ -1,6 +1,7 @@
 //! Tracks the peak of a per-second count.
 
-/// The highest total of any second. A second may be added in several calls, but they must be consecutive.
+/// The highest total of any second. A second may be added in several calls, but they must be
+/// consecutive.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Peak {
     second: i64,

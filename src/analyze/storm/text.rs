@@ -11,13 +11,25 @@ const NAMED_MAX: usize = 4;
 
 /// Describes the producers' request peak, response sizes and the effect on requesters.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
-    [producers(findings), sizes(&findings.requesters), round_trips(findings)].into_iter().flatten().collect()
+    [
+        producers(findings),
+        sizes(&findings.requesters),
+        round_trips(findings),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// The group and step with the highest request rate.
 fn producers(findings: &Findings) -> Option<String> {
     let steps = findings.storm.iter().filter(|part| part.step.is_some());
-    let of_groups = steps.flat_map(|part| part.clients.iter().filter(|client| !client.is_requesters).map(move |client| (part, client)));
+    let of_groups = steps.flat_map(|part| {
+        part.clients
+            .iter()
+            .filter(|client| !client.is_requesters)
+            .map(move |client| (part, client))
+    });
     let (part, client, peak) = of_groups
         .filter_map(|(part, client)| Some((part, client, client.requests_per_second_max?)))
         .max_by_key(|(part, _, peak)| (*peak, std::cmp::Reverse(part.step)))?;
@@ -27,8 +39,11 @@ fn producers(findings: &Findings) -> Option<String> {
         return None;
     }
     let in_a_second = |requests, client: &ClientFinding| {
-        let bytes =
-            client.response_bytes_per_second_max.map_or_else(String::new, |bytes| format!(" with {}/s of responses", digits::bytes(bytes)));
+        let bytes = client
+            .response_bytes_per_second_max
+            .map_or_else(String::new, |bytes| {
+                format!(" with {}/s of responses", digits::bytes(bytes))
+            });
         format!("{} requests/s{bytes}", grouped(requests))
     };
     let each = client.per_client.map_or_else(String::new, |each| {
@@ -48,45 +63,101 @@ fn producers(findings: &Findings) -> Option<String> {
 }
 
 fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
-    let mut distinct: Vec<_> =
-        requesters.iter().filter_map(|group| Some((group.topics_max?, group.partitions_max?, group.bytes_per_response?))).collect();
+    let mut distinct: Vec<_> = requesters
+        .iter()
+        .filter_map(|group| {
+            Some((
+                group.topics_max?,
+                group.partitions_max?,
+                group.bytes_per_response?,
+            ))
+        })
+        .collect();
     distinct.sort_unstable_by(|a, b| b.cmp(a));
     distinct.dedup_by_key(|(topics, partitions, _)| (*topics, *partitions));
     let describe = |(topics, partitions, bytes): &(u32, u32, u64)| {
         let topics = match topics {
             0 => "for no topics".to_owned(),
             1 => format!("for 1 topic ({} partitions)", grouped((*partitions).into())),
-            _ => format!("for {} topics ({} partitions)", grouped((*topics).into()), grouped((*partitions).into())),
+            _ => format!(
+                "for {} topics ({} partitions)",
+                grouped((*topics).into()),
+                grouped((*partitions).into())
+            ),
         };
         format!("{} {topics}", digits::bytes(*bytes))
     };
-    (distinct.len() > 1)
-        .then(|| format!("A Metadata response had {}.", distinct.iter().take(NAMED_MAX).map(describe).collect::<Vec<_>>().join(", ")))
+    (distinct.len() > 1).then(|| {
+        format!(
+            "A Metadata response had {}.",
+            distinct
+                .iter()
+                .take(NAMED_MAX)
+                .map(describe)
+                .collect::<Vec<_>>()
+                .join(", ")
+        )
+    })
 }
 
 /// Requesters' round-trip times during the step with the worst p99.
 fn round_trips(findings: &Findings) -> Option<String> {
-    let p99 = |client: &ClientFinding| client.round_trip.filter(|_| client.is_requesters).map(|times| times.p99_us);
+    let p99 = |client: &ClientFinding| {
+        client
+            .round_trip
+            .filter(|_| client.is_requesters)
+            .map(|times| times.p99_us)
+    };
     let steps = findings.storm.iter().filter(|part| part.step.is_some());
-    let worst = steps.max_by_key(|part| (part.clients.iter().filter_map(p99).max(), std::cmp::Reverse(part.step)))?;
+    let worst = steps.max_by_key(|part| {
+        (
+            part.clients.iter().filter_map(p99).max(),
+            std::cmp::Reverse(part.step),
+        )
+    })?;
     let clause = |client: &ClientFinding| {
         let after_us = p99(client)?;
         let before_us = baseline(findings, client).and_then(p99)?;
-        Some(format!("`{}` {} to {} ms", client.group, tenths(before_us), tenths(after_us)))
+        Some(format!(
+            "`{}` {} to {} ms",
+            client.group,
+            tenths(before_us),
+            tenths(after_us)
+        ))
     };
-    let clauses: Vec<String> = worst.clients.iter().filter_map(clause).take(NAMED_MAX).collect();
+    let clauses: Vec<String> = worst
+        .clients
+        .iter()
+        .filter_map(clause)
+        .take(NAMED_MAX)
+        .collect();
     let step = step_of(findings, worst)?;
-    (!clauses.is_empty()).then(|| format!("Requesters' p99 round-trip time from the baseline to {step}: {}.", clauses.join(", ")))
+    (!clauses.is_empty()).then(|| {
+        format!(
+            "Requesters' p99 round-trip time from the baseline to {step}: {}.",
+            clauses.join(", ")
+        )
+    })
 }
 
 fn baseline<'a>(findings: &'a Findings, of: &ClientFinding) -> Option<&'a ClientFinding> {
     let part = findings.storm.iter().find(|part| part.part == "baseline")?;
-    part.clients.iter().find(|client| (&client.group, client.is_requesters) == (&of.group, of.is_requesters))
+    part.clients
+        .iter()
+        .find(|client| (&client.group, client.is_requesters) == (&of.group, of.is_requesters))
 }
 
 /// For example, `the kill of node 2`.
 fn step_of(findings: &Findings, part: &StormFinding) -> Option<String> {
-    let StepFinding { action, target, nodes, .. } = findings.steps.iter().find(|step| Some(step.step) == part.step)?;
+    let StepFinding {
+        action,
+        target,
+        nodes,
+        ..
+    } = findings
+        .steps
+        .iter()
+        .find(|step| Some(step.step) == part.step)?;
     Some(match nodes.as_slice() {
         [node] if action != "link" => format!("the {action} of node {node}"),
         _ => format!("the {action} {target}"),

@@ -1,4 +1,5 @@
-//! The classes of reasons. A run, a suite, a hunt, a capacity search and the gate all judge by the class, never by the code.
+//! The classes of reasons. A run, a suite, a hunt, a capacity search and the gate all judge by the
+//! class, never by the code.
 
 use serde::{Serialize, Serializer};
 
@@ -14,17 +15,20 @@ pub(crate) enum Class {
     Damage(Damage),
     /// chaos ran out of file descriptors or queue space, so the measurements are incomplete.
     GeneratorLimit,
-    /// The measurements are incomplete for another reason, or the experiment was not the planned one.
+    /// The measurements are incomplete for another reason, or the experiment was not the planned
+    /// one.
     Invalid,
     /// The measurements of one application are incomplete. Other clients are not affected.
     AppInvalid,
-    /// The times of the plan's own clients cannot be trusted. Applications are measured on the wire, and are not affected.
+    /// The times of the plan's own clients cannot be trusted. Applications are measured on the
+    /// wire, and are not affected.
     GeneratorLate,
     /// No client's times can be trusted.
     Unreliable,
     /// An application did no work.
     NotTested,
-    /// Sends failed, or an application dropped rejected records. An overloaded generator can cause that.
+    /// Sends failed, or an application dropped rejected records. An overloaded generator can cause
+    /// that.
     NotWritten,
     /// An expectation was not met, or a helper failed.
     NotMet,
@@ -32,7 +36,8 @@ pub(crate) enum Class {
     NotInjected,
     /// An expectation, flow or command has no result, but the rest of the run is sound.
     NotMeasured,
-    /// The run left something out, and its report says what: records were not audited, a fault met no work, or a rule never fired.
+    /// The run left something out, and its report says what: records were not audited, a fault met
+    /// no work, or a rule never fired.
     NotCovered,
 }
 
@@ -44,7 +49,8 @@ pub(crate) enum Damage {
     Exit,
     Lost,
     Skipped,
-    /// This and the next are damage only where idempotence or transactions should have prevented it.
+    /// This and the next are damage only where idempotence or transactions should have prevented
+    /// it.
     Reordered,
     Duplicated,
     /// A record is corrupt, or a transaction is not atomic.
@@ -71,7 +77,8 @@ pub(super) enum Rank {
 }
 
 impl Class {
-    /// Its precedence in a run that has the reasons `all`. A lost event or an unplanned broker exit can look like a hang.
+    /// Its precedence in a run that has the reasons `all`. A lost event or an unplanned broker exit
+    /// can look like a hang.
     pub(super) fn rank(self, all: &[Self]) -> Rank {
         match self {
             Self::Aborted => Rank::Aborted,
@@ -108,12 +115,17 @@ impl Class {
 
     /// Whether it is a failure of a client or an expectation, and not one of the experiment.
     pub(crate) fn blames_client(self) -> bool {
-        matches!(self, Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotWritten | Self::NotMet)
+        matches!(
+            self,
+            Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotWritten | Self::NotMet
+        )
     }
 
     /// Whether it blames a client, and takes precedence over every reason for UNKNOWN in `all`.
     pub(crate) fn is_proven(self, all: &[Self]) -> bool {
-        let mut doubts = all.iter().filter(|class| class.verdict() == Verdict::Unknown);
+        let mut doubts = all
+            .iter()
+            .filter(|class| class.verdict() == Verdict::Unknown);
         self.blames_client() && doubts.all(|doubt| self.rank(all) < doubt.rank(all))
     }
 }
@@ -155,7 +167,11 @@ mod tests {
             ("not_audited", [true, true, true]),
         ] {
             let failures = ["records_lost", "not_recovered", "expectation_not_met"].map(Class::of);
-            assert_eq!(failures.map(|failure| failure.is_proven(&[failure, Class::of(doubt)])), expected, "{doubt}");
+            assert_eq!(
+                failures.map(|failure| failure.is_proven(&[failure, Class::of(doubt)])),
+                expected,
+                "{doubt}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The checks of harm to records. Harm fails a run, unless the plan has an expectation on its metric, which then decides.
+//! The checks of harm to records. Harm fails a run, unless the plan has an expectation on its
+//! metric, which then decides.
 //!
 //! A strict run accepts no lost, skipped or rejected record, whatever its expectations say.
 
@@ -13,11 +14,15 @@ use crate::model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec};
 const FAILED: MetricId = MetricId::Records(Fate::Failed);
 
 impl Evidence<'_> {
-    /// Whether an expectation without a `group` counts this client. Some metrics leave out the applications if the plan has own groups.
+    /// Whether an expectation without a `group` counts this client. Some metrics leave out the
+    /// applications if the plan has own groups.
     pub(super) fn is_in_total(&self, metric: MetricId, client: &str) -> bool {
         let settings = &self.analysis.settings;
         let has_planned_groups = match metric {
-            MetricId::Group(GroupMetric::NotAtomic) => settings.plan.as_ref().is_some_and(|plan| plan.has_transactional_producers()),
+            MetricId::Group(GroupMetric::NotAtomic) => settings
+                .plan
+                .as_ref()
+                .is_some_and(|plan| plan.has_transactional_producers()),
             MetricId::Group(_) => !settings.consumer_groups().is_empty(),
             _ => false,
         };
@@ -26,8 +31,16 @@ impl Evidence<'_> {
 
     /// Whether an expectation judges this metric for this client.
     fn expects(&self, metric: MetricId, client: &str) -> bool {
-        let mut on_metric = self.analysis.expected.iter().filter(|expected| expected.is_on(metric));
-        on_metric.any(|expected| expected.group().map_or_else(|| self.is_in_total(metric, client), |group| group == client))
+        let mut on_metric = self
+            .analysis
+            .expected
+            .iter()
+            .filter(|expected| expected.is_on(metric));
+        on_metric.any(|expected| {
+            expected
+                .group()
+                .map_or_else(|| self.is_in_total(metric, client), |group| group == client)
+        })
     }
 
     fn allows_loss(&self, metric: MetricId, client: &str) -> bool {
@@ -37,77 +50,126 @@ impl Evidence<'_> {
     fn expects_failures(&self, client: &str) -> bool {
         self.expects(FAILED, client)
             || self.expects(MetricId::RecordsFailedPercent, client)
-            || self.analysis.expected.iter().any(|expected| expected.requires_failures(client))
+            || self
+                .analysis
+                .expected
+                .iter()
+                .any(|expected| expected.requires_failures(client))
     }
 
     /// A benchmark closes its clients after the measured time, with whatever they still hold.
     fn failed_only_when_cut_off(&self, client: &str) -> bool {
-        let Some(end_us) = self.analysis.load_test.chosen_end_us() else { return false };
-        let mut failures = self.analysis.errors.sums().filter(|(key, _)| key.is_failure() && key.group == client);
+        let Some(end_us) = self.analysis.load_test.chosen_end_us() else {
+            return false;
+        };
+        let mut failures = self
+            .analysis
+            .errors
+            .sums()
+            .filter(|(key, _)| key.is_failure() && key.group == client);
         failures.all(|(_, sum)| sum.first_us >= end_us)
     }
 
     fn is_idempotent(&self, client: &str) -> bool {
         let settings = &self.analysis.settings;
-        let is_transactional =
-            settings.plan.as_ref().is_some_and(|plan| plan.producer(client).is_some_and(|group| group.transaction.is_some()));
-        is_transactional || settings.group(client).is_some_and(ProducerSpec::is_idempotent)
+        let is_transactional = settings.plan.as_ref().is_some_and(|plan| {
+            plan.producer(client)
+                .is_some_and(|group| group.transaction.is_some())
+        });
+        is_transactional
+            || settings
+                .group(client)
+                .is_some_and(ProducerSpec::is_idempotent)
     }
 }
 
 /// The metric, the client and the count in words, if the problem is about the records of a client.
 fn harmed(problem: &Problem) -> Option<(MetricId, &str, String)> {
-    let Key::Records(metric, client) = &problem.key else { return None };
+    let Key::Records(metric, client) = &problem.key else {
+        return None;
+    };
     Some((*metric, client, problem.records?.records()))
 }
 
 pub(super) fn lost(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     match harmed(problem) {
-        Some((metric @ (MetricId::Audited(Audited::Lost) | MetricId::Group(GroupMetric::OutputLost)), name, records)) => {
-            reason_if(!run.allows_loss(metric, name), format!("`{name}` lost {records}"))
-        }
+        Some((
+            metric @ (MetricId::Audited(Audited::Lost) | MetricId::Group(GroupMetric::OutputLost)),
+            name,
+            records,
+        )) => reason_if(
+            !run.allows_loss(metric, name),
+            format!("`{name}` lost {records}"),
+        ),
         _ => Vec::new(),
     }
 }
 
 pub(super) fn skipped(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Some((metric @ MetricId::Group(GroupMetric::Skipped), name, records)) = harmed(problem) else { return Vec::new() };
-    reason_if(!run.allows_loss(metric, name), format!("`{name}` skipped {records}"))
+    let Some((metric @ MetricId::Group(GroupMetric::Skipped), name, records)) = harmed(problem)
+    else {
+        return Vec::new();
+    };
+    reason_if(
+        !run.allows_loss(metric, name),
+        format!("`{name}` skipped {records}"),
+    )
 }
 
 /// The failures that a client reports, and its indeterminate records that the audit did not find.
 pub(super) fn failed(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Some((FAILED, name, records)) = harmed(problem) else { return Vec::new() };
+    let Some((FAILED, name, records)) = harmed(problem) else {
+        return Vec::new();
+    };
     let is_reported = run.process(name).is_none_or(|app| app.failed > Some(0));
     let is_allowed = run.expects_failures(name) || run.failed_only_when_cut_off(name);
-    reason_if(is_reported && !is_allowed, format!("`{name}` failed to write {records}"))
+    reason_if(
+        is_reported && !is_allowed,
+        format!("`{name}` failed to write {records}"),
+    )
 }
 
 /// What the wire proves of an application's failures.
 pub(super) fn rejected(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Some((FAILED, name, _)) = harmed(problem) else { return Vec::new() };
-    let Some(app) = run.process(name) else { return Vec::new() };
+    let Some((FAILED, name, _)) = harmed(problem) else {
+        return Vec::new();
+    };
+    let Some(app) = run.process(name) else {
+        return Vec::new();
+    };
     // An application that reports its failures has the check above.
     if !run.analysis.settings.is_strict() && (app.is_verifiable() || run.expects_failures(name)) {
         return Vec::new();
     }
     let mut reasons = Vec::new();
-    for RejectedRecords { error, records, message, .. } in &app.rejected_records {
+    for RejectedRecords {
+        error,
+        records,
+        message,
+        ..
+    } in &app.rejected_records
+    {
         let records = Count::exactly(*records).records();
         let message = message.trim_end_matches('.');
-        reasons.push(format!("`{name}` got {error} for {records}, and did not send them again: {message}"));
+        reasons.push(format!(
+            "`{name}` got {error} for {records}, and did not send them again: {message}"
+        ));
     }
     reasons
 }
 
-/// An application can repeat a record itself, which idempotence does not prevent. Only a flow can judge that.
+/// An application can repeat a record itself, which idempotence does not prevent. Only a flow can
+/// judge that.
 pub(super) fn duplicated(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     match harmed(problem) {
-        Some((metric @ MetricId::Audited(Audited::Duplicated), name, records)) => {
-            reason_if(run.is_idempotent(name) && !run.expects(metric, name), format!("`{name}` duplicated {records}, despite idempotence"))
-        }
+        Some((metric @ MetricId::Audited(Audited::Duplicated), name, records)) => reason_if(
+            run.is_idempotent(name) && !run.expects(metric, name),
+            format!("`{name}` duplicated {records}, despite idempotence"),
+        ),
         Some((metric @ MetricId::Group(GroupMetric::OutputDuplicated), name, records)) => {
-            let is_transactional = run.consumer_group(name).is_some_and(|group| group.transactions.is_some());
+            let is_transactional = run
+                .consumer_group(name)
+                .is_some_and(|group| group.transactions.is_some());
             let text = format!("`{name}` duplicated {records} in its output, despite transactions");
             reason_if(is_transactional && !run.expects(metric, name), text)
         }
@@ -116,39 +178,81 @@ pub(super) fn duplicated(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
 }
 
 pub(super) fn reordered(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Some((metric @ MetricId::Audited(Audited::OutOfOrder), name, records)) = harmed(problem) else { return Vec::new() };
-    reason_if(run.is_idempotent(name) && !run.expects(metric, name), format!("`{name}` wrote {records} out of order, despite idempotence"))
+    let Some((metric @ MetricId::Audited(Audited::OutOfOrder), name, records)) = harmed(problem)
+    else {
+        return Vec::new();
+    };
+    reason_if(
+        run.is_idempotent(name) && !run.expects(metric, name),
+        format!("`{name}` wrote {records} out of order, despite idempotence"),
+    )
 }
 
 pub(super) fn broken_flow(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Key::Flow(name, kind) = &problem.key else { return Vec::new() };
+    let Key::Flow(name, kind) = &problem.key else {
+        return Vec::new();
+    };
     let flows = run.flows.iter().filter(|flow| flow.name == *name);
-    let broken = flows.flat_map(|flow| flow.broken_kinds.iter().zip(&flow.broken)).filter(|(broken, _)| *broken == kind);
-    broken.map(|(_, how)| format!("flow `{name}`: {how}")).collect()
+    let broken = flows
+        .flat_map(|flow| flow.broken_kinds.iter().zip(&flow.broken))
+        .filter(|(broken, _)| *broken == kind);
+    broken
+        .map(|(_, how)| format!("flow `{name}`: {how}"))
+        .collect()
 }
 
 /// Only in a strict run, because the thresholds of these checkers have false positives.
 pub(super) fn client_bug(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    reason_if(matches!(problem.key, Key::Bug(..)) && run.analysis.settings.is_strict(), &problem.effect)
+    reason_if(
+        matches!(problem.key, Key::Bug(..)) && run.analysis.settings.is_strict(),
+        &problem.effect,
+    )
 }
 
 pub(super) fn not_atomic(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let count = run.analysis.groups.transactions.get(name).and_then(|counts| counts.not_atomic).unwrap_or(0);
+    let count = run
+        .analysis
+        .groups
+        .transactions
+        .get(name)
+        .and_then(|counts| counts.not_atomic)
+        .unwrap_or(0);
     let is_broken = count > 0 && !run.expects(MetricId::Group(GroupMetric::NotAtomic), name);
-    reason_if(is_broken, format!("`{name}` had {} that the log does not hold as reported", counted(count as usize, "transaction")))
+    reason_if(
+        is_broken,
+        format!(
+            "`{name}` had {} that the log does not hold as reported",
+            counted(count as usize, "transaction")
+        ),
+    )
 }
 
 pub(super) fn corrupt(run: &Evidence<'_>) -> Vec<String> {
     let count = run.findings.audit.as_ref().map_or(0, |audit| audit.corrupt);
-    let is_expected = run.analysis.expected.iter().any(|expected| expected.is_on(MetricId::Audited(Audited::Corrupt)));
-    reason_if(count > 0 && !is_expected, format!("the audit found {} with a wrong checksum", Count::exactly(count).records()))
+    let is_expected = run
+        .analysis
+        .expected
+        .iter()
+        .any(|expected| expected.is_on(MetricId::Audited(Audited::Corrupt)));
+    reason_if(
+        count > 0 && !is_expected,
+        format!(
+            "the audit found {} with a wrong checksum",
+            Count::exactly(count).records()
+        ),
+    )
 }
 
-/// The audit that these checks rely on is missing or incomplete. Only a strict run requires one that the plan has ruled out.
+/// The audit that these checks rely on is missing or incomplete. Only a strict run requires one
+/// that the plan has ruled out.
 pub(super) fn not_audited(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let Evidence { analysis, findings, .. } = run;
+    let Evidence {
+        analysis, findings, ..
+    } = run;
     // An early end has its own reason.
-    let is_due = analysis.is_audit_planned(name) && analysis.ending.early().is_none() && analysis.ending.time_us().is_some();
+    let is_due = analysis.is_audit_planned(name)
+        && analysis.ending.early().is_none()
+        && analysis.ending.time_us().is_some();
     if !analysis.settings.is_strict() && !is_due {
         return Vec::new();
     }
@@ -156,7 +260,15 @@ pub(super) fn not_audited(run: &Evidence<'_>, name: &str) -> Vec<String> {
         (Some(app), ..) => app.audit.not_audited.clone().filter(|_| app.writes()),
         (None, Some(group), _) => group.not_audited.clone(),
         (None, None, Some(audit)) => audit.gap(Some(name)),
-        (None, None, None) => Some(analysis.audit.skipped().unwrap_or("the audit is incomplete").to_owned()),
+        (None, None, None) => Some(
+            analysis
+                .audit
+                .skipped()
+                .unwrap_or("the audit is incomplete")
+                .to_owned(),
+        ),
     };
-    Vec::from_iter(why.map(|why| format!("it is unknown whether `{name}` lost or skipped records: {why}")))
+    Vec::from_iter(
+        why.map(|why| format!("it is unknown whether `{name}` lost or skipped records: {why}")),
+    )
 }

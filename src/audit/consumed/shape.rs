@@ -1,4 +1,5 @@
-//! The contents of one partition's log as sets of offsets: data, aborted and undecided records, and the records of each transaction.
+//! The contents of one partition's log as sets of offsets: data, aborted and undecided records, and
+//! the records of each transaction.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
@@ -59,37 +60,66 @@ impl Copies {
 
 impl LogShape {
     pub(in crate::audit) fn new(sampled_offsets: BTreeSet<u64>) -> Self {
-        Self { sampled_offsets, ..Self::default() }
+        Self {
+            sampled_offsets,
+            ..Self::default()
+        }
     }
 
-    pub(in crate::audit) fn record(&mut self, entry @ RecordEntry { record, .. }: &RecordEntry<'_>, transaction_of: Option<i64>) {
+    pub(in crate::audit) fn record(
+        &mut self,
+        entry @ RecordEntry { record, .. }: &RecordEntry<'_>,
+        transaction_of: Option<i64>,
+    ) {
         let offset = record.offset.unsigned_abs();
         let value = record.value.unwrap_or_default();
         self.data.insert(offset);
         if self.sampled_offsets.contains(&offset) {
-            self.fingerprints.insert(offset, payload::fingerprint(value));
+            self.fingerprints
+                .insert(offset, payload::fingerprint(value));
         }
         let mut pending = transaction_of.map(|producer| self.pending.entry(producer).or_default());
         if let Some(pending) = &mut pending {
             pending.offsets.insert(offset);
         }
         if let Some((source, offset)) = record.key.and_then(payload::source_of_copy) {
-            let copies = pending.map_or(&mut self.copies, |pending| &mut pending.copies).entry(source.to_owned()).or_default();
+            let copies = pending
+                .map_or(&mut self.copies, |pending| &mut pending.copies)
+                .entry(source.to_owned())
+                .or_default();
             copies.committed.insert(offset);
             copies.count += 1;
         } else if let Some(pending) = pending
-            && let Some(payload::Identity { producer, sequence: Some(number), group_hash: Some(group), .. }) = payload::identity(entry)
+            && let Some(payload::Identity {
+                producer,
+                sequence: Some(number),
+                group_hash: Some(group),
+                ..
+            }) = payload::identity(entry)
         {
-            pending.sequences.entry((group, producer)).or_default().extend(u32::try_from(number));
+            pending
+                .sequences
+                .entry((group, producer))
+                .or_default()
+                .extend(u32::try_from(number));
         }
     }
 
     pub(in crate::audit) fn marker(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
-        let Some(commits) = record.commits() else { return };
-        let Some(pending) = transaction_of.and_then(|producer| self.pending.remove(&producer)) else { return };
+        let Some(commits) = record.commits() else {
+            return;
+        };
+        let Some(pending) = transaction_of.and_then(|producer| self.pending.remove(&producer))
+        else {
+            return;
+        };
         for (author, sequences) in pending.sequences {
             let known = self.sequences.entry(author).or_default();
-            *if commits { &mut known.committed } else { &mut known.aborted } |= sequences;
+            *if commits {
+                &mut known.committed
+            } else {
+                &mut known.aborted
+            } |= sequences;
         }
         if commits {
             for (source, copies) in pending.copies {
@@ -109,12 +139,22 @@ impl LogShape {
                 self.copies.entry(source).or_default().open |= copies.committed;
             }
         }
-        Self { offsets, epochs, sampled_offsets: BTreeSet::new(), ..self }
+        Self {
+            offsets,
+            epochs,
+            sampled_offsets: BTreeSet::new(),
+            ..self
+        }
     }
 
-    /// The records that a consumer should receive. Offsets below the log start offset are assumed to have been records.
+    /// The records that a consumer should receive. Offsets below the log start offset are assumed
+    /// to have been records.
     pub(super) fn visible(&self, reads_committed: bool) -> RoaringTreemap {
-        let mut visible = if reads_committed { &self.data - &self.aborted } else { self.data.clone() };
+        let mut visible = if reads_committed {
+            &self.data - &self.aborted
+        } else {
+            self.data.clone()
+        };
         visible.insert_range(..self.offsets.start);
         visible
     }

@@ -1,4 +1,5 @@
-//! The transactions that producers report, and whether the log holds each one entirely or not at all.
+//! The transactions that producers report, and whether the log holds each one entirely or not at
+//! all.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +30,18 @@ pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Tran
 
 impl Transactions {
     /// A transaction is recorded as indeterminate before it ends, and again with its outcome.
-    pub(crate) fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
-        let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
+    pub(crate) fn record(
+        &mut self,
+        group: &str,
+        producer: ProducerIndex,
+        transaction: Transaction,
+    ) {
+        let known = self
+            .0
+            .entry(group.to_owned())
+            .or_default()
+            .entry(producer)
+            .or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
     }
@@ -47,21 +58,38 @@ impl Transactions {
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
     pub(crate) fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
-        let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
-            let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
-            let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };
-            for transaction in producers.values().flatten() {
-                counts.add(transaction.outcome, transaction.duration_us);
-            }
-            GroupEvent::Transactions(counts).of(group)
-        };
+        let of_group =
+            |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
+                let not_atomic = logs.and_then(|logs| {
+                    producers
+                        .iter()
+                        .map(|(producer, all)| not_atomic(group, *producer, all, logs))
+                        .sum()
+                });
+                let mut counts = TransactionCounts {
+                    not_atomic,
+                    ..TransactionCounts::default()
+                };
+                for transaction in producers.values().flatten() {
+                    counts.add(transaction.outcome, transaction.duration_us);
+                }
+                GroupEvent::Transactions(counts).of(group)
+            };
         self.0.iter().map(of_group).collect()
     }
 }
 
-fn not_atomic(group: &str, producer: ProducerIndex, all: &[Transaction], (logs, has_all_topics): LogShapes<'_>) -> Option<u64> {
+fn not_atomic(
+    group: &str,
+    producer: ProducerIndex,
+    all: &[Transaction],
+    (logs, has_all_topics): LogShapes<'_>,
+) -> Option<u64> {
     let mut found = TransactionSequences::default();
-    for sequences in logs.values().filter_map(|log| log.sequences.get(&(group_hash(group), producer))) {
+    for sequences in logs
+        .values()
+        .filter_map(|log| log.sequences.get(&(group_hash(group), producer)))
+    {
         found.committed |= &sequences.committed;
         found.aborted |= &sequences.aborted;
         found.open |= &sequences.open;
@@ -79,5 +107,7 @@ fn not_atomic(group: &str, producer: ProducerIndex, all: &[Transaction], (logs, 
             _ => Some(false),
         }
     };
-    all.iter().map(|transaction| is_broken(transaction).map(u64::from)).sum()
+    all.iter()
+        .map(|transaction| is_broken(transaction).map(u64::from))
+        .sum()
 }

@@ -1,6 +1,7 @@
 //! Groups the affected records of a flow by kind and time, with a few examples each. No I/O.
 //!
-//! The check does not store the text of IDs, so the examples get it from a second read of the input.
+//! The check does not store the text of IDs, so the examples get it from a second read of the
+//! input.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -18,7 +19,8 @@ const EXAMPLES_MAX: usize = 3;
 const FINDINGS_MAX: usize = 20;
 const GAP_MS: i64 = 3_000;
 
-/// Replayed timestamps can span weeks. Beyond this many distinct seconds, a record joins the nearest earlier second.
+/// Replayed timestamps can span weeks. Beyond this many distinct seconds, a record joins the
+/// nearest earlier second.
 const SECONDS_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
@@ -32,13 +34,27 @@ struct FindingSpan {
 impl FindingSpan {
     fn widen(&mut self, count: u64, times_ms: Option<(i64, i64)>) {
         self.count += count;
-        self.times_ms = self.times_ms.zip(times_ms).map(|(own, other)| (own.0.min(other.0), own.1.max(other.1))).or(times_ms);
+        self.times_ms = self
+            .times_ms
+            .zip(times_ms)
+            .map(|(own, other)| (own.0.min(other.0), own.1.max(other.1)))
+            .or(times_ms);
     }
 
     fn absorb(&mut self, later: Self) {
         self.widen(later.count, later.times_ms);
-        self.slots.extend(later.slots.into_iter().take(EXAMPLES_MAX - self.slots.len()));
-        self.outputs.extend(later.outputs.into_iter().take(EXAMPLES_MAX - self.outputs.len()));
+        self.slots.extend(
+            later
+                .slots
+                .into_iter()
+                .take(EXAMPLES_MAX - self.slots.len()),
+        );
+        self.outputs.extend(
+            later
+                .outputs
+                .into_iter()
+                .take(EXAMPLES_MAX - self.outputs.len()),
+        );
     }
 }
 
@@ -92,18 +108,33 @@ impl FlowFindings {
                 gap_ms *= 2;
                 spans = merged(spans, gap_ms);
             }
-            for FindingSpan { count, times_ms, slots, outputs } in spans {
+            for FindingSpan {
+                count,
+                times_ms,
+                slots,
+                outputs,
+            } in spans
+            {
                 for slot in slots {
                     wanted.entry(slot).or_default().push(findings.len());
                 }
                 let (first_ms, last_ms) = times_ms.unzip();
                 let repeated_ms = match times_ms {
-                    Some((first_ms, last_ms)) if kind == FindingKind::Duplicated => {
-                        self.repeats.range(first_ms.div_euclid(1_000)..=last_ms.div_euclid(1_000)).map(|(_, ms)| i64::from(*ms)).max()
-                    }
+                    Some((first_ms, last_ms)) if kind == FindingKind::Duplicated => self
+                        .repeats
+                        .range(first_ms.div_euclid(1_000)..=last_ms.div_euclid(1_000))
+                        .map(|(_, ms)| i64::from(*ms))
+                        .max(),
                     _ => None,
                 };
-                findings.push(FlowFinding { kind, count, first_ms, last_ms, repeated_ms, examples: outputs });
+                findings.push(FlowFinding {
+                    kind,
+                    count,
+                    first_ms,
+                    last_ms,
+                    repeated_ms,
+                    examples: outputs,
+                });
             }
         }
         (findings, wanted)
@@ -113,13 +144,21 @@ impl FlowFindings {
 /// The key under which a time is counted.
 fn second_in<T>(seconds: &BTreeMap<i64, T>, at_ms: i32) -> i64 {
     let own = i64::from(at_ms).div_euclid(1_000);
-    seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map_or(own, |(earlier, _)| *earlier)
+    seconds
+        .range(..=own)
+        .next_back()
+        .filter(|_| seconds.len() >= SECONDS_MAX)
+        .map_or(own, |(earlier, _)| *earlier)
 }
 
 fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<FindingSpan> {
     let mut merged: Vec<FindingSpan> = Vec::new();
     for span in spans {
-        let is_near = |last: &&mut FindingSpan| last.times_ms.zip(span.times_ms).is_none_or(|(last, next)| next.0 - last.1 <= gap_ms);
+        let is_near = |last: &&mut FindingSpan| {
+            last.times_ms
+                .zip(span.times_ms)
+                .is_none_or(|(last, next)| next.0 - last.1 <= gap_ms)
+        };
         match merged.last_mut().filter(is_near) {
             Some(last) => last.absorb(span),
             None => merged.push(span),
@@ -142,20 +181,42 @@ impl PendingExamples {
     }
 
     /// Processes an input during the second read. Ends the read when every example is complete.
-    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
-        let slot = ids::of_input(&self.source, self.printer.seed, partition, entry).and_then(|id| self.inputs.find(id));
-        for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
+    pub(crate) fn input(
+        &mut self,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+        findings: &mut [FlowFinding],
+    ) -> ControlFlow<()> {
+        let slot = ids::of_input(&self.source, self.printer.seed, partition, entry)
+            .and_then(|id| self.inputs.find(id));
+        for finding in slot
+            .and_then(|slot| self.wanted.remove(&slot))
+            .unwrap_or_default()
+        {
             let id = self.printer.record(&self.source, partition, entry);
-            findings[finding].examples.push(Example { id, place: location(partition, entry) });
+            findings[finding].examples.push(Example {
+                id,
+                place: location(partition, entry),
+            });
         }
-        if self.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.is_empty() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
     }
 
     /// The same for a line of a command's output.
     pub(crate) fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
         let slot = ids::of_input_line(&self.source, line).and_then(|id| self.inputs.find(id));
-        for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
-            findings[finding].examples.push(Example { id: self.printer.line(&self.source, line), place: format!("line {number}") });
+        for finding in slot
+            .and_then(|slot| self.wanted.remove(&slot))
+            .unwrap_or_default()
+        {
+            findings[finding].examples.push(Example {
+                id: self.printer.line(&self.source, line),
+                place: format!("line {number}"),
+            });
         }
     }
 }

@@ -30,26 +30,41 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// A client can copy the ID header from the record that it was processing to the output of another. So that header counts only in a
-/// record without any other ID.
+/// A client can copy the ID header from the record that it was processing to the output of another.
+/// So that header counts only in a record without any other ID.
 fn generated(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)) {
-    let headers = || entry.headers.iter().map(|(name, value)| (name == ID_HEADER.as_bytes(), value.unwrap_or_default()));
+    let headers = || {
+        entry
+            .headers
+            .iter()
+            .map(|(name, value)| (name == ID_HEADER.as_bytes(), value.unwrap_or_default()))
+    };
     let others = headers().filter_map(|(is_id_header, value)| (!is_id_header).then_some(value));
     let mut count = 0;
-    for part in [entry.value(), entry.record.key.unwrap_or_default()].into_iter().chain(others) {
+    for part in [entry.value(), entry.record.key.unwrap_or_default()]
+        .into_iter()
+        .chain(others)
+    {
         count += RecordId::all_in(part).map(&mut *found).count();
     }
     if count == 0 {
-        let of_header = headers().find(|(is_id_header, _)| *is_id_header).and_then(|(_, value)| RecordId::all_in(value).next());
-        if let Some(item) = of_header.or_else(|| RecordId::of(payload::parse(entry.value())?, seed)) {
+        let of_header = headers()
+            .find(|(is_id_header, _)| *is_id_header)
+            .and_then(|(_, value)| RecordId::all_in(value).next());
+        if let Some(item) = of_header.or_else(|| RecordId::of(payload::parse(entry.value())?, seed))
+        {
             found(item);
         }
     }
 }
 
-/// The ID that `chaos` gave an input. A replayed value can hold the IDs of an earlier run, so here the header comes first.
+/// The ID that `chaos` gave an input. A replayed value can hold the IDs of an earlier run, so here
+/// the header comes first.
 pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordId> {
-    let mut id = entry.headers.get(ID_HEADER).and_then(|header| RecordId::all_in(header).next());
+    let mut id = entry
+        .headers
+        .get(ID_HEADER)
+        .and_then(|header| RecordId::all_in(header).next());
     if id.is_none() {
         generated(seed, entry, &mut |found| _ = id.get_or_insert(found));
     }
@@ -59,22 +74,38 @@ pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordI
 /// A number and the same number in quotes are one ID.
 fn pointed<'a>(pointer: &str, json: &[u8]) -> Option<Cow<'a, [u8]>> {
     // JSON with a schema follows Confluent's framing.
-    let json = if json.starts_with(&[0]) { json.get(FRAMING_BYTES..)? } else { json };
-    match serde_json::from_slice::<Value>(json).ok()?.pointer_mut(pointer)?.take() {
+    let json = if json.starts_with(&[0]) {
+        json.get(FRAMING_BYTES..)?
+    } else {
+        json
+    };
+    match serde_json::from_slice::<Value>(json)
+        .ok()?
+        .pointer_mut(pointer)?
+        .take()
+    {
         Value::Null => None,
         Value::String(text) => Some(text.into_bytes().into()),
         other => Some(other.to_string().into_bytes().into()),
     }
 }
 
-pub(super) fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'a>) -> Option<Cow<'a, [u8]>> {
+pub(super) fn named<'a>(
+    source: &IdSource,
+    partition: &TopicPartition,
+    entry: &RecordEntry<'a>,
+) -> Option<Cow<'a, [u8]>> {
     match source {
         IdSource::Generated => None,
         IdSource::Key => entry.record.key.map(Cow::from),
         IdSource::Value => entry.record.value.map(Cow::from),
         IdSource::Header(name) => entry.headers.get(name).map(Cow::from),
         IdSource::Pointer(pointer) => pointed(pointer, entry.value()),
-        IdSource::Offset => Some(format!("{}/{}", partition.partition, entry.record.offset).into_bytes().into()),
+        IdSource::Offset => Some(
+            format!("{}/{}", partition.partition, entry.record.offset)
+                .into_bytes()
+                .into(),
+        ),
     }
 }
 
@@ -84,8 +115,13 @@ pub(crate) fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
     let value = record.value.unwrap_or_default();
     match source {
         IdSource::Generated => {
-            let mut parts = headers.iter().filter_map(|(_, value)| value).chain(record.key).chain([value]);
-            parts.any(|part| RecordId::all_in(part).next().is_some()) || payload::parse(value).is_some()
+            let mut parts = headers
+                .iter()
+                .filter_map(|(_, value)| value)
+                .chain(record.key)
+                .chain([value]);
+            parts.any(|part| RecordId::all_in(part).next().is_some())
+                || payload::parse(value).is_some()
         }
         IdSource::Key => record.key.is_some(),
         IdSource::Value | IdSource::Offset => true,
@@ -94,14 +130,25 @@ pub(crate) fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
     }
 }
 
-pub(super) fn of_input(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<Id> {
+pub(super) fn of_input(
+    source: &IdSource,
+    seed: u64,
+    partition: &TopicPartition,
+    entry: &RecordEntry<'_>,
+) -> Option<Id> {
     match source {
         IdSource::Generated => generated_id(seed, entry).map(Id::Generated),
         _ => Some(Id::Named(hash(&named(source, partition, entry)?))),
     }
 }
 
-pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>, found: &mut dyn FnMut(Id)) {
+pub(super) fn of_output(
+    source: &IdSource,
+    seed: u64,
+    partition: &TopicPartition,
+    entry: &RecordEntry<'_>,
+    found: &mut dyn FnMut(Id),
+) {
     match source {
         IdSource::Generated => generated(seed, entry, &mut |id| found(Id::Generated(id))),
         _ => {
@@ -143,8 +190,14 @@ pub(super) fn of_input_line(source: &IdSource, line: &[u8]) -> Option<Id> {
     first
 }
 
-/// Processes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
-pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
+/// Processes a line that a command printed before the run. Returns whether it has an ID that this
+/// run can generate.
+pub(crate) fn stale_ids(
+    source: &IdSource,
+    seed: u64,
+    line: &[u8],
+    named: &mut FxHashSet<u64>,
+) -> bool {
     let mut is_stale = false;
     of_line(source, line, &mut |id| match id {
         Id::Generated(id) => is_stale |= id.author.has_seed(seed),
@@ -155,7 +208,8 @@ pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut F
     is_stale
 }
 
-/// Turns IDs into the text that a result keeps. An ID can be the whole value of a record, so it is masked before it is shortened.
+/// Turns IDs into the text that a result keeps. An ID can be the whole value of a record, so it is
+/// masked before it is shortened.
 #[derive(Debug)]
 pub(super) struct IdPrinter {
     pub(super) seed: u64,
@@ -163,7 +217,12 @@ pub(super) struct IdPrinter {
 }
 
 impl IdPrinter {
-    pub(super) fn record(&self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<Masked> {
+    pub(super) fn record(
+        &self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) -> Option<Masked> {
         if *source == IdSource::Generated {
             return generated_id(self.seed, entry).map(|id| Masked::new(&id.to_string()));
         }
@@ -172,7 +231,9 @@ impl IdPrinter {
 
     pub(super) fn line(&self, source: &IdSource, line: &[u8]) -> Option<Masked> {
         if *source == IdSource::Generated {
-            return RecordId::all_in(line).next().map(|id| Masked::new(&id.to_string()));
+            return RecordId::all_in(line)
+                .next()
+                .map(|id| Masked::new(&id.to_string()));
         }
         named_in_line(source, line).map(|id| self.named(source, &id))
     }
@@ -184,15 +245,42 @@ impl IdPrinter {
             return Masked::new(MASK);
         }
         let masked = self.masker.clone().mask(&String::from_utf8_lossy(id));
-        let printable = |character: char| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character };
-        Masked::new(&String::from_iter(masked.chars().take(TEXT_CHARS_MAX).map(printable)))
+        let printable = |character: char| {
+            if character.is_control() {
+                char::REPLACEMENT_CHARACTER
+            } else {
+                character
+            }
+        };
+        Masked::new(&String::from_iter(
+            masked.chars().take(TEXT_CHARS_MAX).map(printable),
+        ))
     }
 }
 
 #[test]
 fn an_example_has_no_secret() {
-    let printer = IdPrinter { seed: 0, masker: Masker::new(["handed-over"]) };
-    let text = |source| printer.line(&source, br#"{"user":"ann","password":"made-up","note":"handed-over"}"#).unwrap();
-    assert_eq!(text(IdSource::Value), r#"{"user":"ann","password":"********","note":"********"}"#);
-    assert_eq!([text(IdSource::Pointer("/user".into())), text(IdSource::Pointer("/password".into()))], ["ann", MASK]);
+    let printer = IdPrinter {
+        seed: 0,
+        masker: Masker::new(["handed-over"]),
+    };
+    let text = |source| {
+        printer
+            .line(
+                &source,
+                br#"{"user":"ann","password":"made-up","note":"handed-over"}"#,
+            )
+            .unwrap()
+    };
+    assert_eq!(
+        text(IdSource::Value),
+        r#"{"user":"ann","password":"********","note":"********"}"#
+    );
+    assert_eq!(
+        [
+            text(IdSource::Pointer("/user".into())),
+            text(IdSource::Pointer("/password".into()))
+        ],
+        ["ann", MASK]
+    );
 }

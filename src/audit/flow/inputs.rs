@@ -22,7 +22,8 @@ const NO_KEY: u16 = u16::MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InputState {
     BeforeStart,
-    /// The application has committed a later offset. If it commits none, a later input of the partition has an output.
+    /// The application has committed a later offset. If it commits none, a later input of the
+    /// partition has an output.
     Passed,
     Unread,
     /// An application that commits no offsets has received it.
@@ -65,7 +66,10 @@ pub(super) struct Sends {
 
 impl Sends {
     fn one(state: InputState) -> Self {
-        Self { all: 1, passed: u64::from(state == InputState::Passed) }
+        Self {
+            all: 1,
+            passed: u64::from(state == InputState::Passed),
+        }
     }
 }
 
@@ -78,10 +82,12 @@ pub(super) struct Inputs {
     /// Only for IDs with more than one record.
     sends: FxHashMap<u32, Sends>,
     more_outputs: FxHashMap<u32, u64>,
-    /// The partition being read, with its position or else the state of all its inputs; and the first slot of each partition.
+    /// The partition being read, with its position or else the state of all its inputs; and the
+    /// first slot of each partition.
     partition: Option<(TopicPartition, Result<ReadPosition, InputState>)>,
     partition_starts: Vec<usize>,
-    /// The numbers of the keys, by their hash. A key changes its partition when partitions are added.
+    /// The numbers of the keys, by their hash. A key changes its partition when partitions are
+    /// added.
     keys: FxHashMap<u64, u16>,
     has_untracked_keys: bool,
     pub(super) repeated: u64,
@@ -101,47 +107,93 @@ impl Inputs {
     }
 
     /// Call this before [`Self::add`].
-    pub(super) fn state_at(&mut self, readers: &Readers, partition: &TopicPartition, offset: i64) -> InputState {
-        if self.partition.as_ref().is_none_or(|(current, _)| current != partition) {
-            let is_topic_read = readers.positions.keys().any(|read| read.topic == partition.topic);
-            let position = readers.positions.get(partition).ok_or(if is_topic_read { InputState::Unassigned } else { InputState::Unseen });
+    pub(super) fn state_at(
+        &mut self,
+        readers: &Readers,
+        partition: &TopicPartition,
+        offset: i64,
+    ) -> InputState {
+        if self
+            .partition
+            .as_ref()
+            .is_none_or(|(current, _)| current != partition)
+        {
+            let is_topic_read = readers
+                .positions
+                .keys()
+                .any(|read| read.topic == partition.topic);
+            let position = readers.positions.get(partition).ok_or(if is_topic_read {
+                InputState::Unassigned
+            } else {
+                InputState::Unseen
+            });
             self.partition = Some((partition.clone(), position.copied()));
             self.partition_starts.push(self.list.len());
         }
-        match self.partition.as_ref().map_or(Err(InputState::Unseen), |(_, position)| *position) {
+        match self
+            .partition
+            .as_ref()
+            .map_or(Err(InputState::Unseen), |(_, position)| *position)
+        {
             Err(state) => state,
             Ok(ReadPosition { start, .. }) if offset < start => InputState::BeforeStart,
-            Ok(ReadPosition { committed: Some(committed), .. }) if offset < committed => InputState::Passed,
-            Ok(ReadPosition { committed: None, fetched, .. }) if offset < fetched => InputState::Fetched,
+            Ok(ReadPosition {
+                committed: Some(committed),
+                ..
+            }) if offset < committed => InputState::Passed,
+            Ok(ReadPosition {
+                committed: None,
+                fetched,
+                ..
+            }) if offset < fetched => InputState::Fetched,
             Ok(_) => InputState::Unread,
         }
     }
 
     /// A copy requires no output of its own.
-    pub(super) fn add(&mut self, id: Id, at_ms: i32, key: Option<&[u8]>, state: InputState, is_copy: bool) -> ControlFlow<()> {
+    pub(super) fn add(
+        &mut self,
+        id: Id,
+        at_ms: i32,
+        key: Option<&[u8]>,
+        state: InputState,
+        is_copy: bool,
+    ) -> ControlFlow<()> {
         let slot = match id {
-            Id::Generated(RecordId { author, sequence }) => {
-                &mut self.generated.entry((author, sequence / PAGE)).or_insert_with(|| Box::new([NO_SLOT; PAGE as usize]))
-                    [(sequence % PAGE) as usize]
-            }
+            Id::Generated(RecordId { author, sequence }) => &mut self
+                .generated
+                .entry((author, sequence / PAGE))
+                .or_insert_with(|| Box::new([NO_SLOT; PAGE as usize]))[(sequence % PAGE) as usize],
             Id::Named(hash) => self.named.entry(hash).or_insert(NO_SLOT),
         };
         if *slot == NO_SLOT {
             *slot = self.list.len() as u32;
             let key = key.map_or(NO_KEY, |key| self.key_number(id, key));
-            self.list.push(Input { at_ms, key, outputs: 0, state });
+            self.list.push(Input {
+                at_ms,
+                key,
+                outputs: 0,
+                state,
+            });
         } else {
             self.repeated += 1;
             let first = &mut self.list[*slot as usize];
             if first.state == InputState::Filtered {
                 first.state = state;
             } else if !is_copy && state != InputState::Filtered {
-                let sends = self.sends.entry(*slot).or_insert(Sends::one(self.list[*slot as usize].state));
+                let sends = self
+                    .sends
+                    .entry(*slot)
+                    .or_insert(Sends::one(self.list[*slot as usize].state));
                 sends.all += 1;
                 sends.passed += u64::from(state == InputState::Passed);
             }
         }
-        if self.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if self.is_full() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
     }
 
     fn key_number(&mut self, id: Id, key: &[u8]) -> u16 {
@@ -164,13 +216,15 @@ impl Inputs {
 
     /// The input partitions are numbered in the order in which they were read.
     pub(super) fn partition_of(&self, slot: u32) -> usize {
-        self.partition_starts.partition_point(|start| *start <= slot as usize)
+        self.partition_starts
+            .partition_point(|start| *start <= slot as usize)
     }
 
     pub(super) fn find(&self, id: Id) -> Option<u32> {
         match id {
             Id::Generated(RecordId { author, sequence }) => {
-                Some(self.generated.get(&(author, sequence / PAGE))?[(sequence % PAGE) as usize]).filter(|slot| *slot != NO_SLOT)
+                Some(self.generated.get(&(author, sequence / PAGE))?[(sequence % PAGE) as usize])
+                    .filter(|slot| *slot != NO_SLOT)
             }
             Id::Named(hash) => self.named.get(&hash).copied(),
         }
@@ -187,7 +241,8 @@ impl Inputs {
     }
 
     fn outputs(&self, slot: u32) -> u64 {
-        u64::from(self.list[slot as usize].outputs) + self.more_outputs.get(&slot).copied().unwrap_or(0)
+        u64::from(self.list[slot as usize].outputs)
+            + self.more_outputs.get(&slot).copied().unwrap_or(0)
     }
 
     /// Whether the input has more outputs so far than records with its ID.
@@ -202,26 +257,47 @@ impl Inputs {
         }
     }
 
-    /// Without committed offsets, an output shows that the reader has got past the earlier inputs of the partition.
+    /// Without committed offsets, an output shows that the reader has got past the earlier inputs
+    /// of the partition.
     pub(super) fn infer_passed(&mut self) {
         let mut end = self.list.len();
         for &start in self.partition_starts.iter().rev() {
             let partition = &mut self.list[start..std::mem::replace(&mut end, start)];
-            let last = partition.iter().rposition(|input| input.outputs > 0).unwrap_or(0);
-            let has_no_commit = |state| matches!(state, InputState::Fetched | InputState::Unseen | InputState::Unassigned);
-            for input in partition[..last].iter_mut().filter(|input| has_no_commit(input.state)) {
+            let last = partition
+                .iter()
+                .rposition(|input| input.outputs > 0)
+                .unwrap_or(0);
+            let has_no_commit = |state| {
+                matches!(
+                    state,
+                    InputState::Fetched | InputState::Unseen | InputState::Unassigned
+                )
+            };
+            for input in partition[..last]
+                .iter_mut()
+                .filter(|input| has_no_commit(input.state))
+            {
                 input.state = InputState::Passed;
             }
         }
     }
 
     pub(super) fn has_missing(&self) -> bool {
-        self.list.iter().any(|input| input.outputs == 0 && input.state == InputState::Passed)
+        self.list
+            .iter()
+            .any(|input| input.outputs == 0 && input.state == InputState::Passed)
     }
 
     /// Each input with its slot and its number of outputs.
     pub(super) fn all(&self) -> impl Iterator<Item = (u32, Input, u64, Sends)> {
-        let sends = |slot, input: &Input| self.sends.get(&slot).copied().unwrap_or(Sends::one(input.state));
-        (0..).zip(&self.list).map(move |(slot, input)| (slot, *input, self.outputs(slot), sends(slot, input)))
+        let sends = |slot, input: &Input| {
+            self.sends
+                .get(&slot)
+                .copied()
+                .unwrap_or(Sends::one(input.state))
+        };
+        (0..)
+            .zip(&self.list)
+            .map(move |(slot, input)| (slot, *input, self.outputs(slot), sends(slot, input)))
     }
 }

@@ -1,6 +1,7 @@
 //! Checks that every input of a flow had its effect. No I/O.
 //!
-//! All inputs are read first, partition by partition, and then the outputs. An input takes 8 bytes, and its generated ID 4 more.
+//! All inputs are read first, partition by partition, and then the outputs. An input takes 8 bytes,
+//! and its generated ID 4 more.
 
 mod findings;
 mod ids;
@@ -85,7 +86,10 @@ fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
 impl FlowCheck {
     pub(crate) fn new(setup: FlowSetup) -> Self {
         Self {
-            printer: ids::IdPrinter { seed: setup.seed, masker: setup.masker.clone() },
+            printer: ids::IdPrinter {
+                seed: setup.seed,
+                masker: setup.masker.clone(),
+            },
             setup,
             inputs: Inputs::default(),
             findings: FlowFindings::default(),
@@ -99,29 +103,43 @@ impl FlowCheck {
     }
 
     fn time_ms(&self, entry: &RecordEntry<'_>) -> i32 {
-        entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp((NO_TIME + 1).into(), i32::MAX.into()) as i32
+        entry
+            .record
+            .timestamp_ms
+            .saturating_sub(self.setup.origin_ms)
+            .clamp((NO_TIME + 1).into(), i32::MAX.into()) as i32
     }
 
     /// Ends the read at the input limit.
-    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>) -> ControlFlow<()> {
+    pub(crate) fn input(
+        &mut self,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) -> ControlFlow<()> {
         let mark = StepMarker::of(entry.headers);
         if mark == Some(StepMarker::Poison) {
             self.tally.poison += 1;
             return ControlFlow::Continue(());
         }
-        let Some(id) = ids::of_input(&self.setup.spec.input_id, self.setup.seed, partition, entry) else {
+        let Some(id) = ids::of_input(&self.setup.spec.input_id, self.setup.seed, partition, entry)
+        else {
             self.tally.without_id += 1;
             return ControlFlow::Continue(());
         };
-        self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
-        let state = self.inputs.state_at(&self.setup.readers, partition, entry.record.offset);
+        self.tally.stale +=
+            u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
+        let state = self
+            .inputs
+            .state_at(&self.setup.readers, partition, entry.record.offset);
         let state = self.unless_filtered(state, |place| ids::named(place, partition, entry));
         // User data can reuse an ID for several events, but a generated ID belongs to one record.
         let is_copy = mark.is_some() || matches!(id, Id::Generated(_));
-        self.inputs.add(id, self.time_ms(entry), entry.record.key, state, is_copy)
+        self.inputs
+            .add(id, self.time_ms(entry), entry.record.key, state, is_copy)
     }
 
-    /// Processes one line of the command that prints the inputs. No offset shows how far the application is, so each needs its output.
+    /// Processes one line of the command that prints the inputs. No offset shows how far the
+    /// application is, so each needs its output.
     pub(crate) fn input_line(&mut self, line: &[u8]) {
         if line.trim_ascii().is_empty() || self.inputs.is_full() {
             return;
@@ -130,21 +148,39 @@ impl FlowCheck {
             self.tally.without_id += 1;
             return;
         };
-        self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
-        let state = self.unless_filtered(InputState::Passed, |place| ids::named_in_line(place, line));
-        let _ = self.inputs.add(id, NO_TIME, None, state, matches!(id, Id::Generated(_)));
+        self.tally.stale +=
+            u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
+        let state =
+            self.unless_filtered(InputState::Passed, |place| ids::named_in_line(place, line));
+        let _ = self
+            .inputs
+            .add(id, NO_TIME, None, state, matches!(id, Id::Generated(_)));
     }
 
-    fn unless_filtered<'a>(&mut self, state: InputState, value_at: impl FnOnce(&IdSource) -> Option<Cow<'a, [u8]>>) -> InputState {
-        let Some(condition) = &self.setup.spec.condition else { return state };
+    fn unless_filtered<'a>(
+        &mut self,
+        state: InputState,
+        value_at: impl FnOnce(&IdSource) -> Option<Cow<'a, [u8]>>,
+    ) -> InputState {
+        let Some(condition) = &self.setup.spec.condition else {
+            return state;
+        };
         let value = value_at(&condition.place);
         self.tally.with_condition_value += u64::from(value.is_some());
-        if condition.holds(value.as_deref()) { state } else { InputState::Filtered }
+        if condition.holds(value.as_deref()) {
+            state
+        } else {
+            InputState::Filtered
+        }
     }
 
     /// The condition, unless it names a place that no input has, which is probably a mistake.
     fn usable_condition(&self) -> Option<&InputCondition> {
-        self.setup.spec.condition.as_ref().filter(|condition| self.tally.with_condition_value > 0 || condition.tests_absence())
+        self.setup
+            .spec
+            .condition
+            .as_ref()
+            .filter(|condition| self.tally.with_condition_value > 0 || condition.tests_absence())
     }
 
     /// Fills `named`.
@@ -155,12 +191,22 @@ impl FlowCheck {
         self.named.dedup();
     }
 
-    fn look_up_record(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    fn look_up_record(
+        &mut self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) {
         let seed = self.setup.seed;
         self.look_up(|found| ids::of_output(source, seed, partition, entry, found));
     }
 
-    pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn output(
+        &mut self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) {
         if self.output_partition.as_ref() != Some(partition) {
             self.output_partition = Some(partition.clone());
             self.order = KeyOrder::default();
@@ -170,12 +216,17 @@ impl FlowCheck {
         let at_ms = self.time_ms(entry);
         if self.named.is_empty() {
             self.tally.without_input += 1;
-            let example = || Example { id: self.printer.record(source, partition, entry), place: location(partition, entry) };
+            let example = || Example {
+                id: self.printer.record(source, partition, entry),
+                place: location(partition, entry),
+            };
             self.findings.add_output(Some(at_ms), example);
         }
         for &slot in &self.named {
             let (input, is_first) = self.inputs.count_output(slot);
-            let Some(input_ms) = input.time_ms() else { continue };
+            let Some(input_ms) = input.time_ms() else {
+                continue;
+            };
             if !is_first {
                 if at_ms > input_ms && self.inputs.has_surplus(slot) {
                     self.findings.add_repeat(input_ms, at_ms);
@@ -183,17 +234,31 @@ impl FlowCheck {
                 continue;
             }
             self.tally.copied_timestamps += u64::from(at_ms <= input_ms);
-            self.latency.record(u64::from(at_ms.max(input_ms).abs_diff(input_ms)) * 1_000);
-            let position = || Position { partition: self.inputs.partition_of(slot), slot, time_ms: input_ms };
-            if input.key().is_some_and(|key| self.order.is_overtaken(key, position())) {
+            self.latency
+                .record(u64::from(at_ms.max(input_ms).abs_diff(input_ms)) * 1_000);
+            let position = || Position {
+                partition: self.inputs.partition_of(slot),
+                slot,
+                time_ms: input_ms,
+            };
+            if input
+                .key()
+                .is_some_and(|key| self.order.is_overtaken(key, position()))
+            {
                 self.tally.out_of_order += 1;
-                self.findings.add(FindingKind::OutOfOrder, Some(input_ms), slot);
+                self.findings
+                    .add(FindingKind::OutOfOrder, Some(input_ms), slot);
             }
         }
     }
 
     /// An output behind an open transaction. Its input is lag, unless it has another output.
-    pub(crate) fn hidden_output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn hidden_output(
+        &mut self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) {
         self.tally.hidden += 1;
         self.look_up_record(source, partition, entry);
         for slot in &self.named {
@@ -201,7 +266,8 @@ impl FlowCheck {
         }
     }
 
-    /// Processes one line of a command's output. It may contain a payload, so it is never quoted as an example.
+    /// Processes one line of a command's output. It may contain a payload, so it is never quoted as
+    /// an example.
     pub(crate) fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
         if line.trim_ascii().is_empty() {
             return;
@@ -210,7 +276,10 @@ impl FlowCheck {
         self.look_up(|found| ids::of_line(source, line, found));
         if self.named.is_empty() {
             self.tally.without_input += 1;
-            self.findings.add_output(None, || Example { id: None, place: format!("line {number}") });
+            self.findings.add_output(None, || Example {
+                id: None,
+                place: format!("line {number}"),
+            });
         }
         for slot in &self.named {
             self.inputs.count_output(*slot);
@@ -218,7 +287,12 @@ impl FlowCheck {
     }
 
     /// A dead letter is usually the input record itself, so its ID is in the same location.
-    pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+    pub(crate) fn dead_letter(
+        &mut self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) {
         self.look_up_record(source, partition, entry);
         for slot in &self.named {
             self.inputs.set_state(*slot, InputState::DeadLettered);
@@ -234,47 +308,94 @@ impl FlowCheck {
     pub(crate) fn finish(mut self) -> (FlowOutcome, PendingExamples) {
         self.inputs.infer_passed();
         let has_no_match = self.tally.outputs > 0 && self.tally.without_input == self.tally.outputs;
-        let behind = self.setup.readers.behind.first().filter(|_| self.inputs.has_missing());
+        let behind = self
+            .setup
+            .readers
+            .behind
+            .first()
+            .filter(|_| self.inputs.has_missing());
         if let Some(topic) = behind {
-            self.gaps.push(format!("inputs have no output, but records still waited in {topic}; raise `phases.settle`, or lower the rate"));
+            self.gaps.push(format!(
+                "inputs have no output, but records still waited in {topic}; raise \
+                 `phases.settle`, or lower the rate"
+            ));
         }
         if has_no_match && self.inputs.len() > 0 {
             let hint = match self.setup.spec.from.topic() {
                 Some(_) => "put {id} into a field that reaches the output, or set `id`",
                 None => "set `output-id` to its place in the outputs",
             };
-            self.gaps.push(format!("no output has the ID of an input; {hint}"));
+            self.gaps
+                .push(format!("no output has the ID of an input; {hint}"));
         }
         if let Some(condition) = self.setup.spec.condition.as_ref()
             && self.usable_condition().is_none()
             && self.inputs.len() > 0
         {
-            self.gaps.push(format!("no input has a value for the condition `{condition}`; compare its place with the records"));
+            self.gaps.push(format!(
+                "no input has a value for the condition `{condition}`; compare its place with the \
+                 records"
+            ));
         }
         let (counts, ambiguous) = self.count();
         let unknown = self.unknown_reasons(&counts, ambiguous);
         let quantile = |quantile| Some(self.latency.quantile_us(quantile)? / 1_000);
-        let latency = quantile(0.5).zip(quantile(0.99)).filter(|_| 2 * self.tally.copied_timestamps <= self.latency.count());
+        let latency = quantile(0.5)
+            .zip(quantile(0.99))
+            .filter(|_| 2 * self.tally.copied_timestamps <= self.latency.count());
         let max_ms = self.latency.max_us() / 1_000;
-        let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
+        let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency {
+            p50_ms: p50_ms.min(max_ms),
+            p99_ms: p99_ms.min(max_ms),
+            max_ms,
+        });
         let unread_from_ms = self.first_unread_ms();
         let (findings, wanted) = self.findings.finish();
-        let examples = PendingExamples { inputs: self.inputs, source: self.setup.spec.input_id, printer: self.printer, wanted };
-        (FlowOutcome { counts, latency, findings, unknown, unread_from_ms }, examples)
+        let examples = PendingExamples {
+            inputs: self.inputs,
+            source: self.setup.spec.input_id,
+            printer: self.printer,
+            wanted,
+        };
+        (
+            FlowOutcome {
+                counts,
+                latency,
+                findings,
+                unknown,
+                unread_from_ms,
+            },
+            examples,
+        )
     }
 
     fn first_unread_ms(&self) -> Option<i64> {
-        let unread = self
-            .inputs
-            .all()
-            .filter(|(_, input, outputs, _)| *outputs == 0 && matches!(input.state, InputState::Unread | InputState::Unseen));
-        unread.filter_map(|(_, input, ..)| input.time_ms()).min().map(i64::from)
+        let unread = self.inputs.all().filter(|(_, input, outputs, _)| {
+            *outputs == 0 && matches!(input.state, InputState::Unread | InputState::Unseen)
+        });
+        unread
+            .filter_map(|(_, input, ..)| input.time_ms())
+            .min()
+            .map(i64::from)
     }
 
     /// Also returns how many IDs have some outputs, but fewer than inputs.
     fn count(&mut self) -> (FlowCounts, u64) {
-        let [mut delivered, mut missing, mut duplicated, mut surplus, mut ambiguous] = [0; 5];
-        let [mut dead_lettered, mut unread, mut unconfirmed, mut before_start, mut filtered, mut unexpected] = [0; 6];
+        let [
+            mut delivered,
+            mut missing,
+            mut duplicated,
+            mut surplus,
+            mut ambiguous,
+        ] = [0; 5];
+        let [
+            mut dead_lettered,
+            mut unread,
+            mut unconfirmed,
+            mut before_start,
+            mut filtered,
+            mut unexpected,
+        ] = [0; 6];
         let has_condition = self.usable_condition().is_some();
         for (slot, input, outputs, sends) in self.inputs.all() {
             let mut find = |kind, count: &mut u64| {
@@ -284,9 +405,15 @@ impl FlowCheck {
             delivered += u64::from(outputs > 0);
             match (outputs, input.state) {
                 (0, InputState::Filtered) => filtered += 1,
-                (_, InputState::Filtered) if has_condition => find(FindingKind::Unexpected, &mut unexpected),
-                (0, InputState::DeadLettered) => find(FindingKind::DeadLettered, &mut dead_lettered),
-                (0, InputState::Passed) if self.gaps.is_empty() => find(FindingKind::Missing, &mut missing),
+                (_, InputState::Filtered) if has_condition => {
+                    find(FindingKind::Unexpected, &mut unexpected)
+                }
+                (0, InputState::DeadLettered) => {
+                    find(FindingKind::DeadLettered, &mut dead_lettered)
+                }
+                (0, InputState::Passed) if self.gaps.is_empty() => {
+                    find(FindingKind::Missing, &mut missing)
+                }
                 (0, InputState::Passed | InputState::Fetched) => unconfirmed += 1,
                 (0, InputState::Unassigned) => self.tally.unassigned += 1,
                 (0, InputState::Unread | InputState::Unseen) => unread += 1,
@@ -299,15 +426,25 @@ impl FlowCheck {
             }
         }
         unconfirmed += self.tally.unassigned;
-        let if_certain = |count: u64, is_complete: bool| Some(count).filter(|count| *count > 0 || is_complete);
-        let has_order = self.setup.spec.from.topic().and(self.setup.spec.to.topic()).is_some() && self.inputs.has_all_keys();
+        let if_certain =
+            |count: u64, is_complete: bool| Some(count).filter(|count| *count > 0 || is_complete);
+        let has_order = self
+            .setup
+            .spec
+            .from
+            .topic()
+            .and(self.setup.spec.to.topic())
+            .is_some()
+            && self.inputs.has_all_keys();
         let counts = FlowCounts {
             inputs: Some(self.inputs.len()),
             outputs: Some(self.tally.outputs),
             delivered: Some(delivered),
             missing: if_certain(missing, unconfirmed + ambiguous + self.tally.stale == 0),
-            duplicated: if_certain(duplicated, self.gaps.is_empty()).filter(|_| self.tally.stale == 0),
-            surplus_outputs: if_certain(surplus, self.gaps.is_empty()).filter(|_| self.tally.stale == 0),
+            duplicated: if_certain(duplicated, self.gaps.is_empty())
+                .filter(|_| self.tally.stale == 0),
+            surplus_outputs: if_certain(surplus, self.gaps.is_empty())
+                .filter(|_| self.tally.stale == 0),
             dead_lettered: Some(dead_lettered),
             out_of_order: if_certain(self.tally.out_of_order, has_order && self.gaps.is_empty()),
             without_input: Some(self.tally.without_input),
@@ -323,33 +460,85 @@ impl FlowCheck {
     }
 
     fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<Masked> {
-        let from = self.setup.spec.from.topic().map_or("`source`", TopicName::as_str);
+        let from = self
+            .setup
+            .spec
+            .from
+            .topic()
+            .map_or("`source`", TopicName::as_str);
         let keeps_order = self.setup.spec.keeps_order;
-        let feed_hint = if self.setup.spec.from.topic().is_some() { "feed it with a producer or --feed" } else { "check its query" };
-        let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
+        let feed_hint = if self.setup.spec.from.topic().is_some() {
+            "feed it with a producer or --feed"
+        } else {
+            "check its query"
+        };
+        let of = |count: u64, noun, rest: &str| {
+            (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)))
+        };
         let when = |holds: bool, text: String| holds.then_some(text);
-        let is_explained = !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
-        let unconfirmed = counts.unconfirmed.filter(|_| self.gaps.is_empty()).map_or(0, |all| all - self.tally.unassigned);
-        let hint = if self.tally.hidden > 0 { " outside an open transaction; raise `phases.settle`" } else { "" };
+        let is_explained =
+            !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
+        let unconfirmed = counts
+            .unconfirmed
+            .filter(|_| self.gaps.is_empty())
+            .map_or(0, |all| all - self.tally.unassigned);
+        let hint = if self.tally.hidden > 0 {
+            " outside an open transaction; raise `phases.settle`"
+        } else {
+            ""
+        };
         let unknown_reasons = [
-            of(self.tally.without_id, "record", &format!("of {from} had no ID; use a template with {{id}}, or set `id`")),
-            of(self.tally.stale, "input", "had an ID that the command printed before the run; empty the sink with `before`"),
+            of(
+                self.tally.without_id,
+                "record",
+                &format!("of {from} had no ID; use a template with {{id}}, or set `id`"),
+            ),
+            of(
+                self.tally.stale,
+                "input",
+                "had an ID that the command printed before the run; empty the sink with `before`",
+            ),
             of(
                 ambiguous,
                 "ID",
-                "had several inputs and fewer outputs, which can be deduplication or loss; use a longer file, or a template",
+                "had several inputs and fewer outputs, which can be deduplication or loss; use a \
+                 longer file, or a template",
             ),
             of(
                 unconfirmed,
                 "input",
-                "had been fetched and had no output; the application had committed no offset, so that can be lag or loss",
+                "had been fetched and had no output; the application had committed no offset, so \
+                 that can be lag or loss",
             ),
-            of(self.tally.unassigned, "input", &format!("had no output, in partitions of {from} that the application did not read")),
-            when(self.inputs.is_full(), format!("{from} exceeds the limit of {} inputs", inputs::INPUTS_MAX)),
-            when(self.inputs.len() == 0 && !is_explained, format!("{from} has no input; {feed_hint}")),
-            when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, format!("no input had an output{hint}")),
-            when(keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
+            of(
+                self.tally.unassigned,
+                "input",
+                &format!(
+                    "had no output, in partitions of {from} that the application did not read"
+                ),
+            ),
+            when(
+                self.inputs.is_full(),
+                format!("{from} exceeds the limit of {} inputs", inputs::INPUTS_MAX),
+            ),
+            when(
+                self.inputs.len() == 0 && !is_explained,
+                format!("{from} has no input; {feed_hint}"),
+            ),
+            when(
+                self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained,
+                format!("no input had an output{hint}"),
+            ),
+            when(
+                keeps_order && !self.inputs.has_all_keys(),
+                format!("the order was checked for only {} keys", u16::MAX),
+            ),
         ];
-        self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).map(|why| Masked::new(&why)).collect()
+        self.gaps
+            .iter()
+            .cloned()
+            .chain(unknown_reasons.into_iter().flatten())
+            .map(|why| Masked::new(&why))
+            .collect()
     }
 }

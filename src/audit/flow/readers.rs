@@ -1,4 +1,5 @@
-//! The applications' positions in their input when they stopped, used to distinguish lag from loss. No I/O.
+//! The applications' positions in their input when they stopped, used to distinguish lag from loss.
+//! No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,16 +25,32 @@ pub(crate) struct AppProgress {
     pub(crate) outputs: BTreeSet<TopicName>,
 }
 
-/// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed `to`, any of them may have had to.
-pub(crate) fn on_path(from: Option<&TopicName>, to: &TopicName, all: &BTreeMap<String, AppProgress>) -> BTreeMap<String, AppProgress> {
+/// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed
+/// `to`, any of them may have had to.
+pub(crate) fn on_path(
+    from: Option<&TopicName>,
+    to: &TopicName,
+    all: &BTreeMap<String, AppProgress>,
+) -> BTreeMap<String, AppProgress> {
     let mut apps = Vec::new();
     for (name, progress) in all {
-        let inputs = progress.positions.keys().map(|partition| &partition.topic).collect_tree();
-        apps.push(AppTopics { name, inputs, outputs: &progress.outputs });
+        let inputs = progress
+            .positions
+            .keys()
+            .map(|partition| &partition.topic)
+            .collect_tree();
+        apps.push(AppTopics {
+            name,
+            inputs,
+            outputs: &progress.outputs,
+        });
     }
     let upstream = upstream_of(to, &apps);
     let mut on_path = all.clone();
-    if apps.iter().any(|app| upstream.contains(app.name) && from.is_none_or(|from| app.inputs.contains(from))) {
+    if apps
+        .iter()
+        .any(|app| upstream.contains(app.name) && from.is_none_or(|from| app.inputs.contains(from)))
+    {
         on_path.retain(|name, _| upstream.contains(name.as_str()));
     }
     on_path
@@ -49,23 +66,42 @@ pub(crate) struct Readers {
 }
 
 impl Readers {
-    /// `only` is the application that the flow names. `is_end` identifies topics that cannot be intermediate.
+    /// `only` is the application that the flow names. `is_end` identifies topics that cannot be
+    /// intermediate.
     pub(crate) fn of(
         from: &TopicName,
         only: Option<&str>,
         all: &BTreeMap<String, AppProgress>,
         is_end: impl Fn(&TopicName) -> bool,
     ) -> Self {
-        let behind =
-            all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect_tree();
-        let mut readers = Self { behind, ..Self::default() };
-        for (app, progress) in all.iter().filter(|(app, _)| only.is_none_or(|only| only == *app)) {
-            let own = Vec::from_iter(progress.positions.iter().filter(|(partition, _)| partition.topic == *from));
+        let behind = all
+            .values()
+            .flat_map(|progress| &progress.behind)
+            .filter(|topic| *topic != from && !is_end(topic))
+            .cloned()
+            .collect_tree();
+        let mut readers = Self {
+            behind,
+            ..Self::default()
+        };
+        for (app, progress) in all
+            .iter()
+            .filter(|(app, _)| only.is_none_or(|only| only == *app))
+        {
+            let own = Vec::from_iter(
+                progress
+                    .positions
+                    .iter()
+                    .filter(|(partition, _)| partition.topic == *from),
+            );
             if !own.is_empty() {
                 readers.apps.push(app.clone());
             }
             for (partition, position) in own {
-                let slowest = readers.positions.entry(partition.clone()).or_insert(*position);
+                let slowest = readers
+                    .positions
+                    .entry(partition.clone())
+                    .or_insert(*position);
                 slowest.start = slowest.start.max(position.start);
                 slowest.committed = slowest.committed.min(position.committed);
                 slowest.fetched = slowest.fetched.min(position.fetched);
@@ -81,11 +117,25 @@ mod tests {
     use crate::ids::PartitionIndex;
 
     fn app(name: &str, input: &str, output: Option<&str>, fetched: i64) -> (String, AppProgress) {
-        let partition = TopicPartition { topic: input.into(), partition: PartitionIndex(0) };
-        let positions = [(partition, ReadPosition { fetched, ..ReadPosition::default() })].into();
+        let partition = TopicPartition {
+            topic: input.into(),
+            partition: PartitionIndex(0),
+        };
+        let positions = [(
+            partition,
+            ReadPosition {
+                fetched,
+                ..ReadPosition::default()
+            },
+        )]
+        .into();
         (
             name.to_owned(),
-            AppProgress { positions, outputs: output.into_iter().map(TopicName::from).collect_tree(), ..AppProgress::default() },
+            AppProgress {
+                positions,
+                outputs: output.into_iter().map(TopicName::from).collect_tree(),
+                ..AppProgress::default()
+            },
         )
     }
 
@@ -98,12 +148,20 @@ mod tests {
             app("archive", "orders", None, 10),
         ]);
         let from = TopicName::from("orders");
-        for (to, apps, fetched) in
-            [("parcels", &["ship"][..], 70), ("invoices", &["enrich"], 90), ("never-written", &["archive", "enrich", "ship"], 10)]
-        {
-            let readers = Readers::of(&from, None, &on_path(Some(&from), &to.into(), &all), |_| true);
+        for (to, apps, fetched) in [
+            ("parcels", &["ship"][..], 70),
+            ("invoices", &["enrich"], 90),
+            ("never-written", &["archive", "enrich", "ship"], 10),
+        ] {
+            let readers = Readers::of(&from, None, &on_path(Some(&from), &to.into(), &all), |_| {
+                true
+            });
             assert_eq!(readers.apps, apps, "{to}");
-            assert_eq!(readers.positions.values().next().unwrap().fetched, fetched, "{to}");
+            assert_eq!(
+                readers.positions.values().next().unwrap().fetched,
+                fetched,
+                "{to}"
+            );
         }
     }
 }

@@ -26,7 +26,10 @@ use crate::plan::bench::record_limit;
 use crate::report::bench as report;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
-use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, disk_use, results_folder};
+use crate::run::{
+    BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, disk_use,
+    results_folder,
+};
 use crate::ui::colour::Tone;
 
 const PLAN: &str = "plan.toml";
@@ -84,19 +87,41 @@ pub(super) struct Arguments {
 /// If a run fails, the runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let (workload, mut warnings) = arguments.workload.workload()?;
-    let workers = arguments.workers.workers(arguments.cluster.kubernetes.target(), arguments.cluster.is_given() || arguments.dry_run)?;
+    let workers = arguments.workers.workers(
+        arguments.cluster.kubernetes.target(),
+        arguments.cluster.is_given() || arguments.dry_run,
+    )?;
     let mut existing = arguments.cluster.connect().await?;
     if workload.is_one_run() && arguments.broker_down.is_none() {
         existing = existing.map(Existing::for_one_run);
     }
-    let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
+    let site = Site {
+        existing: existing.as_ref(),
+        workers: workers.as_ref(),
+    };
     let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing)?;
-    let sets = arguments.kafka.iter().map(|version| format!("cluster.kafka={version}")).chain(arguments.set.clone()).collect();
-    let mut plans = Plans { workload: &workload, existing: site.existing, sets, path: "the benchmark's plan".to_owned() };
+    let sets = arguments
+        .kafka
+        .iter()
+        .map(|version| format!("cluster.kafka={version}"))
+        .chain(arguments.set.clone())
+        .collect();
+    let mut plans = Plans {
+        workload: &workload,
+        existing: site.existing,
+        sets,
+        path: "the benchmark's plan".to_owned(),
+    };
     let clock = Clock::real();
     let screen = globals.screen(arguments.quiet, &clock);
     let painter = globals.painter_for(&std::io::stderr());
-    let warn = |warning: &String| writeln!(Output::stderr(), "{} {warning}", painter.paint(Tone::Warning, "warning:"));
+    let warn = |warning: &String| {
+        writeln!(
+            Output::stderr(),
+            "{} {warning}",
+            painter.paint(Tone::Warning, "warning:")
+        )
+    };
     for warning in &warnings {
         warn(warning)?;
     }
@@ -105,24 +130,49 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let reason = "a benchmark has no faults or applications; save its plan with --dry-run, add them there, and use `chaos run`";
         return Err(UsageError(reason.to_owned()).into());
     }
-    let permissions = Permissions { programs: false, ..arguments.cluster.permissions(arguments.allow_exec) };
+    let permissions = Permissions {
+        programs: false,
+        ..arguments.cluster.permissions(arguments.allow_exec)
+    };
     // A dry run is how the user gets a plan that needs `--allow-exec`.
-    BenchRunner::check(&first.plan, site, Permissions { programs: arguments.dry_run, ..permissions })?;
-    let is_max = first.plan.producers.iter().any(|group| group.load == crate::model::Load::Max) && !workload.ends_with_its_work();
-    let fitting = if is_max { BenchRunner::records_that_fit(&first.plan, site).await? } else { None };
+    BenchRunner::check(
+        &first.plan,
+        site,
+        Permissions {
+            programs: arguments.dry_run,
+            ..permissions
+        },
+    )?;
+    let is_max = first
+        .plan
+        .producers
+        .iter()
+        .any(|group| group.load == crate::model::Load::Max)
+        && !workload.ends_with_its_work();
+    let fitting = if is_max {
+        BenchRunner::records_that_fit(&first.plan, site).await?
+    } else {
+        None
+    };
     // The printed plan does not depend on today's free space.
     let printed = plans.text()?;
     plans.sets.splice(..0, fitting.map(record_limit));
     let in_force = plans.parsed(&Variation::PLAN, None)?.plan.producers;
     // `--set` can replace the limit.
-    let fitting = fitting.filter(|_| in_force.iter().any(|group| group.profile.records == fitting));
+    let fitting = fitting.filter(|_| {
+        in_force
+            .iter()
+            .any(|group| group.profile.records == fitting)
+    });
     let goal = match workload.rate {
         None if is_max => Goal::SustainedRate,
         _ if is_max => Goal::Limit,
         _ => Goal::Run,
     };
     let broker_down = arguments.broker_down.map(BrokerId);
-    let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans, permissions)).transpose()?;
+    let with_fault = broker_down
+        .map(|broker| plan_without(broker, goal, &plans, permissions))
+        .transpose()?;
     if let Some(plan) = with_fault.as_ref()
         && !arguments.dry_run
     {
@@ -130,14 +180,20 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         BenchRunner::check(plan, site, permissions)?;
         DryRun::require(plan, site, permissions, &screen).await?;
     }
-    let missing_metrics =
-        metrics.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
+    let missing_metrics = metrics.check().await.map_err(|why| {
+        ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it"))
+    })?;
     for metric in &missing_metrics {
         warn(metric)?;
     }
     warnings.extend(missing_metrics);
     if arguments.dry_run {
-        let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site, permissions).await?;
+        let found = DryRun::of(
+            &with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan),
+            site,
+            permissions,
+        )
+        .await?;
         super::plan::print_notes(&first.warnings);
         for line in found.topology.iter().flat_map(Topology::lines) {
             writeln!(Output::stderr(), "{line}")?;
@@ -146,23 +202,40 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             writeln!(Output::stderr(), "warning: {warning}")?;
         }
         write!(Output::stdout(), "{printed}")?;
-        return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
+        return found
+            .rejection
+            .map_or(Ok(Exit::Success), |error| Err(error.into()));
     }
     if existing.is_some()
-        && let Some(refusal) = disk_use(&first.plan, site).await?.refusal_of_unbounded_load()
+        && let Some(refusal) = disk_use(&first.plan, site)
+            .await?
+            .refusal_of_unbounded_load()
     {
         return Err(refusal.into());
     }
     let series = Series::with_signals(screen, &clock)?;
-    let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?.path().to_owned();
+    let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?
+        .path()
+        .to_owned();
     plans.path = folder.join(PLAN).display().to_string();
-    std::fs::write(folder.join(PLAN), plans.text()?).with_context(|| format!("cannot write {}", plans.path))?;
+    std::fs::write(folder.join(PLAN), plans.text()?)
+        .with_context(|| format!("cannot write {}", plans.path))?;
     let mut bench = Bench {
         plan: workload.name.clone(),
         goal,
         duration: workload.duration,
-        tunings: if goal == Goal::Run { Vec::new() } else { plans.tunings(&first) },
-        topic_properties: first.plan.topics.iter().take(1).flat_map(|topic| topic.config.keys().cloned()).collect(),
+        tunings: if goal == Goal::Run {
+            Vec::new()
+        } else {
+            plans.tunings(&first)
+        },
+        topic_properties: first
+            .plan
+            .topics
+            .iter()
+            .take(1)
+            .flat_map(|topic| topic.config.keys().cloned())
+            .collect(),
         leader_acks: plans.leader_acks(&first.plan),
         has_other_users: existing.is_some(),
         record_limit: fitting,
@@ -175,7 +248,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     };
     let worker_count = workers.as_ref().map_or(1, |workers| workers.count);
     let output = RefCell::new(String::new());
-    let style = Style { colour: globals.colours_on(&std::io::stdout()) };
+    let style = Style {
+        colour: globals.colours_on(&std::io::stdout()),
+    };
     let save = |bench: &Bench, first: &_| {
         let report = report::Report {
             bench,
@@ -185,58 +260,122 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             workers: worker_count,
             scraped: metrics.brokers().collect(),
         };
-        output.replace(if arguments.json { report.json() } else { report.text(&folder, style) });
+        output.replace(if arguments.json {
+            report.json()
+        } else {
+            report.text(&folder, style)
+        });
         Ok(report.write(&folder)?)
     };
     let plan = |variation: &Variation, namespace: Option<&str>| plans.parsed(variation, namespace);
-    let runner = BenchRunner { plan: &plan, save: &save, site, permissions, metrics: &metrics, folder: &folder, series: &series };
+    let runner = BenchRunner {
+        plan: &plan,
+        save: &save,
+        site,
+        permissions,
+        metrics: &metrics,
+        folder: &folder,
+        series: &series,
+    };
     let outcome = runner.run(&mut bench).await;
     // `remove_dir` removes only an empty directory.
     let _ = std::fs::remove_dir(folder.join(RUNS));
     write!(Output::stdout(), "{}", output.borrow())?;
     outcome?;
-    Ok(if series.is_interrupted() { Exit::Interrupted } else { exit_of(&bench) })
+    Ok(if series.is_interrupted() {
+        Exit::Interrupted
+    } else {
+        exit_of(&bench)
+    })
 }
 
-fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> Result<MetricsEndpoints, UsageError> {
-    let brokers = existing.iter().flat_map(|existing| &existing.survey.brokers).map(|broker| (broker.id, broker.listener.clone()));
-    MetricsEndpoints::of(arguments, &Vec::from_iter(brokers)).map_err(|why| UsageError(format!("--broker-metrics: {why}")))
+fn metrics_endpoints(
+    arguments: &[String],
+    existing: Option<&Existing>,
+) -> Result<MetricsEndpoints, UsageError> {
+    let brokers = existing
+        .iter()
+        .flat_map(|existing| &existing.survey.brokers)
+        .map(|broker| (broker.id, broker.listener.clone()));
+    MetricsEndpoints::of(arguments, &Vec::from_iter(brokers))
+        .map_err(|why| UsageError(format!("--broker-metrics: {why}")))
 }
 
 /// A plan that stops the broker, for the checks before the benchmark.
-fn plan_without(broker: BrokerId, goal: Goal, plans: &Plans<'_>, permissions: Permissions) -> anyhow::Result<Scenario> {
+fn plan_without(
+    broker: BrokerId,
+    goal: Goal,
+    plans: &Plans<'_>,
+    permissions: Permissions,
+) -> anyhow::Result<Scenario> {
     let plan = plans.parsed(&Variation::PLAN, None)?.plan;
     if let Some(existing) = plans.existing {
-        existing.survey.require_all_brokers("--broker-down is refused")?;
+        existing
+            .survey
+            .require_all_brokers("--broker-down is refused")?;
     }
-    let brokers = plans.existing.map_or_else(|| plan.cluster.layout.brokers(), |existing| existing.survey.broker_ids());
+    let brokers = plans.existing.map_or_else(
+        || plan.cluster.layout.brokers(),
+        |existing| existing.survey.broker_ids(),
+    );
     let reason = if goal != Goal::SustainedRate || !plan.steps.is_empty() {
         "it is part of the search for the sustained rate; remove --rate, --records, --backlog and any steps".to_owned()
     } else if !brokers.contains(&broker) {
-        format!("the cluster has no broker {broker}; choose one of {}", listed(&brokers))
-    } else if brokers.len() < 2 || plan.topics.iter().any(|topic| topic.replication.count() < 2) {
+        format!(
+            "the cluster has no broker {broker}; choose one of {}",
+            listed(&brokers)
+        )
+    } else if brokers.len() < 2
+        || plan
+            .topics
+            .iter()
+            .any(|topic| topic.replication.count() < 2)
+    {
         "its partitions would be offline; it needs several brokers, and a topic with several replicas".to_owned()
     } else if plans.existing.is_some() && !permissions.faults {
-        format!("it stops broker {broker} two to four times, which affects every user of the cluster; to allow that, add --allow-faults")
+        format!(
+            "it stops broker {broker} two to four times, which affects every user of the cluster; \
+             to allow that, add --allow-faults"
+        )
     } else if plan.node_map.pods.is_some() {
         "Kubernetes restarts a pod by itself; use --node-map with commands that keep the broker down".to_owned()
     } else {
-        let variation =
-            Variation { purpose: Purpose::BrokerDown(broker), measurement: Some(Measurement::WithoutBroker(0)), ..Variation::PLAN };
+        let variation = Variation {
+            purpose: Purpose::BrokerDown(broker),
+            measurement: Some(Measurement::WithoutBroker(0)),
+            ..Variation::PLAN
+        };
         return Ok(plans.parsed(&variation, None)?.plan);
     };
     Err(UsageError(format!("--broker-down: {reason}")).into())
 }
 
 fn exit_of(bench: &Bench) -> Exit {
-    let (results, Some(first)) = (bench.results(), bench.runs.first()) else { return Exit::Unknown };
-    let is_undrained = first.backlogs.iter().any(|backlog| backlog.drained.is_none());
-    let has_caught_up = results.catch_up().is_none_or(|catch_up| catch_up.duration_ms.is_some());
+    let (results, Some(first)) = (bench.results(), bench.runs.first()) else {
+        return Exit::Unknown;
+    };
+    let is_undrained = first
+        .backlogs
+        .iter()
+        .any(|backlog| backlog.drained.is_none());
+    let has_caught_up = results
+        .catch_up()
+        .is_none_or(|catch_up| catch_up.duration_ms.is_some());
     match bench.goal {
         _ if first.is_sustained() == Some(false) || is_undrained => Exit::Failed,
-        _ if first.problem.is_some() || results.unusable.is_some() || results.next.is_some() => Exit::Unknown,
-        Goal::SustainedRate if results.starting().held.is_none() || results.cluster.held.is_none() => Exit::Failed,
-        _ if bench.broker_down.is_some() && (results.without_broker.held.is_none() || !has_caught_up) => Exit::Failed,
+        _ if first.problem.is_some() || results.unusable.is_some() || results.next.is_some() => {
+            Exit::Unknown
+        }
+        Goal::SustainedRate
+            if results.starting().held.is_none() || results.cluster.held.is_none() =>
+        {
+            Exit::Failed
+        }
+        _ if bench.broker_down.is_some()
+            && (results.without_broker.held.is_none() || !has_caught_up) =>
+        {
+            Exit::Failed
+        }
         _ => Exit::Success,
     }
 }

@@ -20,7 +20,8 @@ pub(super) struct WorkloadArgs {
     /// The size of each value [default: 1KiB]
     #[arg(long, value_parser = size)]
     size: Option<u64>,
-    /// The total records per second, such as 50k, or `max` [default: search for the highest that is sustained]
+    /// The total records per second, such as 50k, or `max` [default: search for the highest that is
+    /// sustained]
     #[arg(long, value_parser = rate)]
     rate: Option<TotalRate>,
     /// How long the result is held, such as 1h for a soak test; with --rate, the measured time
@@ -33,7 +34,9 @@ pub(super) struct WorkloadArgs {
     #[arg(long, value_name = "SIZE", value_parser = size)]
     backlog: Option<u64>,
     /// The partitions of each topic [default: 2 for each broker]
-    #[arg(long, value_name = "N", conflicts_with = "topic", value_parser = count::between(0, u32::MAX))]
+    #[arg(
+        long, value_name = "N", conflicts_with = "topic", value_parser = count::between(0, u32::MAX)
+    )]
     partitions: Option<u32>,
     /// The producers of each topic; 0 only reads --topic [default: 1]
     #[arg(long, value_name = "N", value_parser = count::between(0, u32::MAX))]
@@ -51,7 +54,12 @@ pub(super) struct WorkloadArgs {
     #[arg(short = 'X', value_name = "NAME=VALUE")]
     properties: Vec<String>,
     /// Use this existing topic; writing to it requires --allow-writes, and reading commits nothing
-    #[arg(long, value_name = "NAME", requires = "bootstrap", conflicts_with = "omb")]
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "bootstrap",
+        conflicts_with = "omb"
+    )]
     topic: Option<String>,
     /// A workload file of the OpenMessaging Benchmark; the other options override it
     #[arg(long, value_name = "FILE")]
@@ -62,7 +70,10 @@ pub(super) struct WorkloadArgs {
 }
 
 /// The task that tries a file, and the function that reads it.
-type OmbReader = (fn(String) -> Task, fn(&str, &mut Workload) -> Result<Vec<String>, String>);
+type OmbReader = (
+    fn(String) -> Task,
+    fn(&str, &mut Workload) -> Result<Vec<String>, String>,
+);
 
 impl WorkloadArgs {
     /// Also returns what has no effect.
@@ -70,14 +81,27 @@ impl WorkloadArgs {
         let mut workload = Workload::default();
         let mut warnings = Vec::new();
         workload.engine = EngineKind::of_name(&self.engine).unwrap_or(workload.engine);
-        let readers: [OmbReader; 2] = [(Task::OmbWorkload, omb::read_workload), (Task::OmbDriver, omb::read_driver)];
+        let readers: [OmbReader; 2] = [
+            (Task::OmbWorkload, omb::read_workload),
+            (Task::OmbDriver, omb::read_driver),
+        ];
         for (path, read) in [&self.omb, &self.omb_driver].into_iter().zip(readers) {
-            warnings.extend(path.as_deref().map(|path| read_omb(path, read, &mut workload)).transpose()?.into_iter().flatten());
+            warnings.extend(
+                path.as_deref()
+                    .map(|path| read_omb(path, read, &mut workload))
+                    .transpose()?
+                    .into_iter()
+                    .flatten(),
+            );
         }
         workload.producers = self.producers.unwrap_or(workload.producers);
         for property in &self.properties {
-            let (name, value) = property.split_once('=').ok_or_else(|| usage("-X takes NAME=VALUE, such as -X acks=all"))?;
-            workload.set_property(name.trim(), value.trim()).map_err(|why| usage(&format!("-X: {why}")))?;
+            let (name, value) = property
+                .split_once('=')
+                .ok_or_else(|| usage("-X takes NAME=VALUE, such as -X acks=all"))?;
+            workload
+                .set_property(name.trim(), value.trim())
+                .map_err(|why| usage(&format!("-X: {why}")))?;
         }
         workload.size_bytes = self.size.unwrap_or(workload.size_bytes);
         workload.consumers = self.consumers.unwrap_or(workload.consumers);
@@ -93,21 +117,41 @@ impl WorkloadArgs {
         workload.records = self.records;
         workload.existing_topic = self.topic.clone();
         self.check(&workload)?;
-        warnings.extend(workload.unused_properties().map(|name| format!("`{name}` has no effect: the run has no such client or topic")));
+        warnings.extend(
+            workload
+                .unused_properties()
+                .map(|name| format!("`{name}` has no effect: the run has no such client or topic")),
+        );
         Ok((workload, warnings))
     }
 
     fn check(&self, workload: &Workload) -> Result<(), UsageError> {
         let has_consumers = workload.consumers > 0 && workload.groups > 0;
-        let sets_load = self.rate.is_some() || self.records.or(self.size).or(self.backlog).is_some();
-        let backlog_records = workload.backlog_bytes.map(|bytes| bytes / workload.size_bytes.max(1));
+        let sets_load =
+            self.rate.is_some() || self.records.or(self.size).or(self.backlog).is_some();
+        let backlog_records = workload
+            .backlog_bytes
+            .map(|bytes| bytes / workload.size_bytes.max(1));
         Err(usage(match workload.producers {
-            0 if self.topic.is_none() || !has_consumers => "without producers, the run needs consumers and an existing --topic to read",
+            0 if self.topic.is_none() || !has_consumers => {
+                "without producers, the run needs consumers and an existing --topic to read"
+            }
             0 if sets_load => "--rate, --size, --records and --backlog need producers",
-            _ if backlog_records.is_some() && !has_consumers => "a backlog needs consumers that drain it",
-            _ if backlog_records.zip(self.records).is_some_and(|(backlog, all)| all < backlog) => "--records are too few for the backlog",
-            _ if backlog_records.is_some() && workload.records.is_none() && !matches!(workload.rate, Some(TotalRate::PerSecond(_))) => {
-                "consumers may never catch up with producers at their maximum rate; give a backlog a --rate, or --records"
+            _ if backlog_records.is_some() && !has_consumers => {
+                "a backlog needs consumers that drain it"
+            }
+            _ if backlog_records
+                .zip(self.records)
+                .is_some_and(|(backlog, all)| all < backlog) =>
+            {
+                "--records are too few for the backlog"
+            }
+            _ if backlog_records.is_some()
+                && workload.records.is_none()
+                && !matches!(workload.rate, Some(TotalRate::PerSecond(_))) =>
+            {
+                "consumers may never catch up with producers at their maximum rate; give a backlog \
+                 a --rate, or --records"
             }
             _ => return Ok(()),
         }))
@@ -118,22 +162,39 @@ fn usage(text: &str) -> UsageError {
     UsageError(text.to_owned())
 }
 
-fn read_omb(path: &Path, (task, read): OmbReader, workload: &mut Workload) -> anyhow::Result<Vec<String>> {
+fn read_omb(
+    path: &Path,
+    (task, read): OmbReader,
+    workload: &mut Workload,
+) -> anyhow::Result<Vec<String>> {
     let name = path.display();
     let text = read_text(path).with_context(|| UsageError(format!("{name}: cannot be read")))?;
-    let exceeded = bounded::try_first(&task(text.clone())).err().and_then(Failure::exceeded);
-    let remarks = exceeded.map_or_else(|| read(&text, workload), Err).map_err(|why| UsageError(format!("{name}: {why}")))?;
-    Ok(remarks.iter().map(|remark| format!("{name}: {remark}")).collect())
+    let exceeded = bounded::try_first(&task(text.clone()))
+        .err()
+        .and_then(Failure::exceeded);
+    let remarks = exceeded
+        .map_or_else(|| read(&text, workload), Err)
+        .map_err(|why| UsageError(format!("{name}: {why}")))?;
+    Ok(remarks
+        .iter()
+        .map(|remark| format!("{name}: {remark}"))
+        .collect())
 }
 
 /// A bare number is in bytes, as in Kafka's tools.
 fn size(text: &str) -> Result<u64, String> {
-    text.parse().or_else(|_| units::size(text)).map_err(|error| format!("{error}; {}", error.hint()))
+    text.parse()
+        .or_else(|_| units::size(text))
+        .map_err(|error| format!("{error}; {}", error.hint()))
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
     let duration = units::duration(text).map_err(|error| format!("{error}; {}", error.hint()))?;
-    if duration < DURATION_MIN { Err("a run must measure at least 3s".to_owned()) } else { Ok(duration) }
+    if duration < DURATION_MIN {
+        Err("a run must measure at least 3s".to_owned())
+    } else {
+        Ok(duration)
+    }
 }
 
 fn rate(text: &str) -> Result<TotalRate, &'static str> {
@@ -141,6 +202,11 @@ fn rate(text: &str) -> Result<TotalRate, &'static str> {
         return Ok(TotalRate::Max);
     }
     let (count, factor) = units::split_factor(text.strip_suffix("/s").unwrap_or(text));
-    let rate = count.parse().ok().map(|count: f64| count * f64::from(factor)).filter(|rate| *rate > 0.0 && *rate <= TOTAL_RATE_MAX);
-    rate.map(TotalRate::PerSecond).ok_or("write the records per second, such as 50000 or 50k, or `max`")
+    let rate = count
+        .parse()
+        .ok()
+        .map(|count: f64| count * f64::from(factor))
+        .filter(|rate| *rate > 0.0 && *rate <= TOTAL_RATE_MAX);
+    rate.map(TotalRate::PerSecond)
+        .ok_or("write the records per second, such as 50000 or 50k, or `max`")
 }

@@ -1,4 +1,5 @@
-//! Parses `--vary` and `--along` in command-line order, which clap exposes only through argument indices.
+//! Parses `--vary` and `--along` in command-line order, which clap exposes only through argument
+//! indices.
 
 use clap::error::Error;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
@@ -15,10 +16,21 @@ pub(super) struct Changes(pub(super) Vec<Change>);
 
 impl Args for Changes {
     fn augment_args(command: Command) -> Command {
-        let option = |name: &'static str| Arg::new(name).long(name).value_name("PATH=V1,V2").action(ArgAction::Append);
+        let option = |name: &'static str| {
+            Arg::new(name)
+                .long(name)
+                .value_name("PATH=V1,V2")
+                .action(ArgAction::Append)
+        };
         command
-            .arg(option(VARY).help("A plan key and its values; if repeated, every combination is a variant"))
-            .arg(option(ALONG).help("A plan key whose values pair up with those of the preceding --vary"))
+            .arg(
+                option(VARY)
+                    .help("A plan key and its values; if repeated, every combination is a variant"),
+            )
+            .arg(
+                option(ALONG)
+                    .help("A plan key whose values pair up with those of the preceding --vary"),
+            )
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -31,7 +43,10 @@ impl FromArgMatches for Changes {
         let of = |name: &str, change: fn(String) -> Change| {
             let indices = matches.indices_of(name).into_iter().flatten();
             let texts = matches.get_many::<String>(name).into_iter().flatten();
-            indices.zip(texts).map(move |(index, text)| (index, change(text.clone()))).collect::<Vec<_>>()
+            indices
+                .zip(texts)
+                .map(move |(index, text)| (index, change(text.clone())))
+                .collect::<Vec<_>>()
         };
         let mut all = of(VARY, Change::Vary);
         all.extend(of(ALONG, Change::Along));
@@ -52,12 +67,31 @@ mod tests {
     #[test]
     fn changes_keep_the_order_of_the_command_line() {
         let command = Changes::augment_args(Command::new("x"));
-        let arguments = ["x", "--vary", "a=1,2", "--along", "b=3,4", "--vary=c=5", "--along", "d=6"];
+        let arguments = [
+            "x",
+            "--vary",
+            "a=1,2",
+            "--along",
+            "b=3,4",
+            "--vary=c=5",
+            "--along",
+            "d=6",
+        ];
         let matches = command.try_get_matches_from(arguments).unwrap();
         let [vary, along] = [Change::Vary as fn(String) -> Change, Change::Along];
-        let expected = [vary("a=1,2".into()), along("b=3,4".into()), vary("c=5".into()), along("d=6".into())];
+        let expected = [
+            vary("a=1,2".into()),
+            along("b=3,4".into()),
+            vary("c=5".into()),
+            along("d=6".into()),
+        ];
         assert_eq!(Changes::from_arg_matches(&matches).unwrap().0, expected);
-        let none = Changes::augment_args(Command::new("x")).try_get_matches_from(["x"]).unwrap();
-        assert_eq!(Changes::from_arg_matches(&none).unwrap(), Changes::default());
+        let none = Changes::augment_args(Command::new("x"))
+            .try_get_matches_from(["x"])
+            .unwrap();
+        assert_eq!(
+            Changes::from_arg_matches(&none).unwrap(),
+            Changes::default()
+        );
     }
 }

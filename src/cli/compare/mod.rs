@@ -1,6 +1,7 @@
 //! `chaos compare`: runs variants of a plan repeatedly, or compares recorded runs.
 //!
-//! This module handles arguments and output. `run::compare` executes the runs, and `analyze::compare` has the statistics.
+//! This module handles arguments and output. `run::compare` executes the runs, and
+//! `analyze::compare` has the statistics.
 
 mod changes;
 mod dry_run;
@@ -26,7 +27,9 @@ use crate::analyze::compare::runs::VariantRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
-use crate::run::compare::{self, CompareError, ComparisonRunner, Manifest, Opened, State, VariantFolders};
+use crate::run::compare::{
+    self, CompareError, ComparisonRunner, Manifest, Opened, State, VariantFolders,
+};
 use crate::run::{Existing, Permissions, Series, Site};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -36,15 +39,19 @@ use crate::worker::Workers;
 #[command(after_help = "\
 Examples:
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0 --dry-run
-  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' --repeat 7
-  chaos compare partition-expansion --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' --along phases.recovery=12s,70s
+  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' \
+                        --repeat 7
+  chaos compare partition-expansion --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' \
+                        --along phases.recovery=12s,70s
   chaos compare --resume results/2026-11-29T21-48-16Z-compare-refresh-rate --again
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
   chaos compare results/before results/after
   chaos compare broker-kill --repeat 3 --baseline results/main --tolerance outage.max=25%
 
-Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume continues.
-Exit codes: 0 compared, whatever the result; 1 aborted, or worse than --baseline; 2 invalid arguments; 3 environment
+Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume \
+                        continues.
+Exit codes: 0 compared, whatever the result; 1 aborted, or worse than --baseline; 2 invalid \
+                        arguments; 3 environment
 error; 4 no usable run; 130 interrupted.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
@@ -61,19 +68,28 @@ pub(super) struct Arguments {
     /// Seed for the run order [default: the plan's seed]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Output directory; resumes a comparison started there with the same arguments [default: results/<UTC time>-compare-<plan>]
+    /// Output directory; resumes a comparison started there with the same arguments [default:
+    /// results/<UTC time>-compare-<plan>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
     kafka: KafkaArg,
     /// Resume the comparison in this directory
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "cells"])]
+    #[arg(
+        long,
+        value_name = "DIR",
+        conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "cells"]
+    )]
     resume: Option<PathBuf>,
     /// With --resume, also repeat unusable runs and move their results to set-aside/
     #[arg(long)]
     again: bool,
     /// Name a variant and its run directories; repeat for each variant, starting with the baseline
-    #[arg(long = "variant", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
+    #[arg(
+        long = "variant",
+        value_name = "NAME=DIR,DIR",
+        conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"]
+    )]
     variants: Vec<VariantFolders>,
     #[command(flatten)]
     gate: GateArgs,
@@ -102,7 +118,8 @@ pub(super) struct Arguments {
 
 impl Arguments {
     fn workers(&self) -> Result<Option<Workers>, UsageError> {
-        self.workers.workers(self.cluster.kubernetes.target(), self.cluster.is_given())
+        self.workers
+            .workers(self.cluster.kubernetes.target(), self.cluster.is_given())
     }
 }
 
@@ -111,7 +128,10 @@ const REPEATS: u32 = 6;
 const REPEATS_MAX: u32 = 1_000;
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let named = arguments.resume.as_ref().or(arguments.variants.first().and_then(|variant| variant.folders.first()));
+    let named = arguments.resume.as_ref().or(arguments
+        .variants
+        .first()
+        .and_then(|variant| variant.folders.first()));
     let options = [
         (arguments.kafka.is_explicit() && named.is_some()).then_some("--kafka"),
         arguments.apps.addition(),
@@ -119,7 +139,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         (arguments.cluster.is_given() && arguments.resume.is_none()).then_some("--bootstrap"),
         (arguments.workers.is_given() && arguments.resume.is_none()).then_some("--workers"),
     ];
-    reject_for_stored(named.or(arguments.targets.iter().find(|target| target.is_dir())), &options)?;
+    reject_for_stored(
+        named.or(arguments.targets.iter().find(|target| target.is_dir())),
+        &options,
+    )?;
     arguments.workers()?;
     if arguments.again && arguments.resume.is_none() {
         // Clap's `requires` would be lifted by any argument that conflicts with `--resume`.
@@ -129,36 +152,77 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let (exit, folder) = match (&arguments.resume, &arguments.targets[..]) {
         (Some(folder), _) => resume(folder, &arguments, globals).await?,
         (None, [plan]) if !plan.is_dir() => run_plan(plan, &arguments, globals).await?,
-        (None, [folder]) if Manifest::read(folder)?.is_some() => {
-            (compare_folders(&arguments.targets, &arguments, globals)?, Some(folder.clone()))
-        }
+        (None, [folder]) if Manifest::read(folder)?.is_some() => (
+            compare_folders(&arguments.targets, &arguments, globals)?,
+            Some(folder.clone()),
+        ),
         _ if arguments.gate.is_given() => {
-            return Err(UsageError("--baseline needs a plan or the directory of a comparison, not those of runs".to_owned()).into());
+            return Err(UsageError(
+                "--baseline needs a plan or the directory of a comparison, not those of runs"
+                    .to_owned(),
+            )
+            .into());
         }
-        (None, []) => (report_recorded(&compare::from_variants(&arguments.variants)?, &arguments, globals, None, Destination::None)?, None),
+        (None, []) => (
+            report_recorded(
+                &compare::from_variants(&arguments.variants)?,
+                &arguments,
+                globals,
+                None,
+                Destination::None,
+            )?,
+            None,
+        ),
         (None, folders) => (compare_folders(folders, &arguments, globals)?, None),
     };
-    let judge = |(baseline, folder): (Baseline, PathBuf)| baseline.judge(&stored_subjects(&folder)?, arguments.json, arguments.markdown);
+    let judge = |(baseline, folder): (Baseline, PathBuf)| {
+        baseline.judge(
+            &stored_subjects(&folder)?,
+            arguments.json,
+            arguments.markdown,
+        )
+    };
     baseline.zip(folder).map_or(Ok(exit), judge)
 }
 
 /// Rejects the first of the given options for new runs, if there is a directory of recorded ones.
 fn reject_for_stored(folder: Option<&PathBuf>, options: &[Option<&str>]) -> Result<(), UsageError> {
-    let Some((option, folder)) = options.iter().flatten().next().zip(folder.map(|folder| folder.display())) else { return Ok(()) };
-    Err(UsageError(format!("{option} requires a plan, but {folder} is a directory of recorded results; remove the option or pass a plan")))
+    let Some((option, folder)) = options
+        .iter()
+        .flatten()
+        .next()
+        .zip(folder.map(|folder| folder.display()))
+    else {
+        return Ok(());
+    };
+    Err(UsageError(format!(
+        "{option} requires a plan, but {folder} is a directory of recorded results; remove the \
+         option or pass a plan"
+    )))
 }
 
 /// The exit code without a baseline, and the directory of a comparison that ran to its end.
 type Finished = (Exit, Option<PathBuf>);
 
 fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<GateSubject>> {
-    let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
+    let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison {
+        folder: folder.to_owned(),
+    })?;
     Ok(compare::gate::subjects(folder, &manifest)?)
 }
 
-async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
+async fn run_plan(
+    path: &Path,
+    arguments: &Arguments,
+    globals: Globals,
+) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
-    let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
+    let text = arguments.apps.text(
+        path,
+        existing
+            .as_ref()
+            .map(|existing| existing.survey.brokers.len()),
+    )?;
     let (mut text, set) = with_assignments(path, text, &arguments.set)?;
     if !set.is_empty() {
         text = config_files::embed(path, &text).map_err(PlanError::from)?;
@@ -171,32 +235,57 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     }
     let source = loaded.plan.source;
     let has_version = set.iter().any(|path| path == "cluster.kafka");
-    let changes = if has_version { arguments.changes.0.clone() } else { arguments.kafka.with(&arguments.changes.0)? };
+    let changes = if has_version {
+        arguments.changes.0.clone()
+    } else {
+        arguments.kafka.with(&arguments.changes.0)?
+    };
     let varies_cluster = |change: &&Change| {
         let (Change::Vary(text) | Change::Along(text)) = change;
-        text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))
+        text.split(['.', '=']).next().is_some_and(|table| {
+            ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\'']))
+        })
     };
     if let Some(change) = arguments.changes.0.iter().find(varies_cluster)
         && existing.is_some()
     {
-        return Err(UsageError(format!("{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` step")).into());
+        return Err(UsageError(format!(
+            "{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` \
+             step"
+        ))
+        .into());
     }
     // A variant may name another `config-file`, and the stored plan must embed all of them.
-    let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
-    let base = plan::read(&source.path, &text).map_err(PlanError::from)?.plan;
+    let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes))
+        .map_err(PlanError::from)?;
+    let base = plan::read(&source.path, &text)
+        .map_err(PlanError::from)?
+        .plan;
     let mut variants = vary::variants(&base.source.path, &base.source.text, &changes)?;
     // An unreadable manifest is reported when the directory is opened.
     if let Some(Ok(Some(started))) = arguments.out.as_deref().map(Manifest::read) {
         variants = started.variants_for_resume(&base, &changes, variants);
     }
-    let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &variants);
+    let manifest = Manifest::of(
+        &base,
+        &changes,
+        arguments.repeat.unwrap_or(REPEATS),
+        arguments.seed,
+        &variants,
+    );
     for variant in &variants {
         crate::run::samples(&variant.checked.plan).map(drop)?;
     }
     if arguments.dry_run {
-        let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
+        let started = arguments
+            .out
+            .as_deref()
+            .map(|out| compare::begun(out, &manifest))
+            .transpose()?;
         let finished = dry_run(&manifest, &variants, &started.unwrap_or_default(), false)?;
-        return check_variants(&variants, existing.as_ref(), permissions, arguments).await.map(|()| finished);
+        return check_variants(&variants, existing.as_ref(), permissions, arguments)
+            .await
+            .map(|()| finished);
     }
     for variant in &variants {
         permissions.check_programs(&variant.checked.plan)?;
@@ -205,18 +294,48 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
         crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan)?;
     }
     let clock = Clock::real();
-    let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
-    execute(opened, &variants, existing, permissions, &clock, arguments, globals).await
+    let opened = Opened::make(
+        arguments.out.as_deref(),
+        manifest,
+        clock.wall_time_of(clock.now()),
+    )?;
+    execute(
+        opened,
+        &variants,
+        existing,
+        permissions,
+        &clock,
+        arguments,
+        globals,
+    )
+    .await
 }
 
-async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
+async fn resume(
+    folder: &Path,
+    arguments: &Arguments,
+    globals: Globals,
+) -> anyhow::Result<Finished> {
     if arguments.dry_run {
         // Do not lock or write to the directory: another process may be using it.
-        let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
+        let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison {
+            folder: folder.to_owned(),
+        })?;
         let variants = stored_variants(&manifest, folder, arguments)?;
-        let finished = dry_run(&manifest, &variants, &compare::states(folder, &manifest)?, arguments.again)?;
+        let finished = dry_run(
+            &manifest,
+            &variants,
+            &compare::states(folder, &manifest)?,
+            arguments.again,
+        )?;
         if let Some(existing) = arguments.cluster.connect().await? {
-            check_variants(&variants, Some(&existing), arguments.cluster.permissions(false), arguments).await?;
+            check_variants(
+                &variants,
+                Some(&existing),
+                arguments.cluster.permissions(false),
+                arguments,
+            )
+            .await?;
         }
         return Ok(finished);
     }
@@ -227,17 +346,46 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
         permissions.check_programs(&variant.checked.plan)?;
     }
     let existing = arguments.cluster.connect().await?;
-    execute(opened, &variants, existing, permissions, &Clock::real(), arguments, globals).await
+    execute(
+        opened,
+        &variants,
+        existing,
+        permissions,
+        &Clock::real(),
+        arguments,
+        globals,
+    )
+    .await
 }
 
-/// Node commands are not stored. They are read again from `--node-map`, from the one that the comparison began with, or from its plan's file.
-fn stored_variants(manifest: &Manifest, folder: &Path, arguments: &Arguments) -> Result<Vec<Variant>, CompareError> {
-    let existing = plan::read(&manifest.plan_path, &manifest.plan_text).ok().and_then(|read| read.plan.existing);
-    let Some(existing) = existing else { return manifest.variants(folder) };
-    let first_map = existing.options.iter().skip_while(|option| *option != "--node-map").nth(1);
-    let files = arguments.cluster.node_map().into_iter().chain(first_map.into_iter().chain([&manifest.plan_path]).map(Path::new));
+/// Node commands are not stored. They are read again from `--node-map`, from the one that the
+/// comparison began with, or from its plan's file.
+fn stored_variants(
+    manifest: &Manifest,
+    folder: &Path,
+    arguments: &Arguments,
+) -> Result<Vec<Variant>, CompareError> {
+    let existing = plan::read(&manifest.plan_path, &manifest.plan_text)
+        .ok()
+        .and_then(|read| read.plan.existing);
+    let Some(existing) = existing else {
+        return manifest.variants(folder);
+    };
+    let first_map = existing
+        .options
+        .iter()
+        .skip_while(|option| *option != "--node-map")
+        .nth(1);
+    let files = arguments.cluster.node_map().into_iter().chain(
+        first_map
+            .into_iter()
+            .chain([&manifest.plan_path])
+            .map(Path::new),
+    );
     // If none has them, the error says that the plan is masked.
-    manifest.with_node_commands(files.filter_map(|file| plan::read_text(file).ok())).variants(folder)
+    manifest
+        .with_node_commands(files.filter_map(|file| plan::read_text(file).ok()))
+        .variants(folder)
 }
 
 /// Prints each remark of the variants' dry runs once.
@@ -250,8 +398,21 @@ async fn check_variants(
     let workers = arguments.workers()?;
     let mut printed = std::collections::BTreeSet::new();
     for variant in variants {
-        let found = crate::run::DryRun::of(&variant.checked.plan, Site { existing, workers: workers.as_ref() }, permissions).await?;
-        let lines = found.notes.into_iter().chain(found.warnings.iter().map(|warning| format!("warning: {warning}")));
+        let found = crate::run::DryRun::of(
+            &variant.checked.plan,
+            Site {
+                existing,
+                workers: workers.as_ref(),
+            },
+            permissions,
+        )
+        .await?;
+        let lines = found.notes.into_iter().chain(
+            found
+                .warnings
+                .iter()
+                .map(|warning| format!("warning: {warning}")),
+        );
         for line in lines.filter(|line| printed.insert(line.clone())) {
             writeln!(Output::stdout(), "{line}")?;
         }
@@ -260,8 +421,17 @@ async fn check_variants(
     Ok(())
 }
 
-fn dry_run(manifest: &Manifest, variants: &[Variant], states: &[State], again: bool) -> anyhow::Result<Finished> {
-    write!(Output::stdout(), "{}", dry_run::text(manifest, variants, states, again))?;
+fn dry_run(
+    manifest: &Manifest,
+    variants: &[Variant],
+    states: &[State],
+    again: bool,
+) -> anyhow::Result<Finished> {
+    write!(
+        Output::stdout(),
+        "{}",
+        dry_run::text(manifest, variants, states, again)
+    )?;
     Ok((Exit::Success, None))
 }
 
@@ -284,8 +454,19 @@ async fn execute(
     }
     let Opened { path, manifest, .. } = &opened;
     let workers = arguments.workers()?;
-    let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
-    let runs = ComparisonRunner { folder: path, manifest, variants, repeat_unusable: arguments.again, site, permissions, series: &series };
+    let site = Site {
+        existing: existing.as_ref(),
+        workers: workers.as_ref(),
+    };
+    let runs = ComparisonRunner {
+        folder: path,
+        manifest,
+        variants,
+        repeat_unusable: arguments.again,
+        site,
+        permissions,
+        series: &series,
+    };
     if let Err(error) = runs.admit().and_then(|()| runs.execute().err_into()).await {
         // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
@@ -295,7 +476,13 @@ async fn execute(
     let loaded = compare::load(&opened.path, &opened.manifest)?;
     screen.clear();
     let exit = if loaded.finished > 0 {
-        report_variants(&loaded.variants, arguments, globals, Some((&opened.path, &opened.manifest)), Destination::WithRuns(&opened.path))?
+        report_variants(
+            &loaded.variants,
+            arguments,
+            globals,
+            Some((&opened.path, &opened.manifest)),
+            Destination::WithRuns(&opened.path),
+        )?
     } else {
         Exit::Unknown
     };
@@ -305,23 +492,50 @@ async fn execute(
     }
     let all = opened.manifest.runs.len();
     let path = opened.path.clone();
-    let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
+    let next = if opened.remove_if_empty() {
+        String::new()
+    } else {
+        format!("; resume with: chaos compare --resume {}", path.display())
+    };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
     warn(&text, globals)?;
     // Without a signal, an `[[abort-if]]` has stopped it.
-    Ok((if series.is_interrupted() { Exit::Interrupted } else { Exit::Failed }, None))
+    Ok((
+        if series.is_interrupted() {
+            Exit::Interrupted
+        } else {
+            Exit::Failed
+        },
+        None,
+    ))
 }
 
 /// Prints the comparison's directory and, when resuming, its progress.
 fn announce(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
-    let Opened { path, manifest, is_resumed, .. } = opened;
+    let Opened {
+        path,
+        manifest,
+        is_resumed,
+        ..
+    } = opened;
     if !is_resumed {
-        screen.note(Tone::Plain, &format!("writing the comparison to {} (seed {})", path.display(), manifest.seed));
+        screen.note(
+            Tone::Plain,
+            &format!(
+                "writing the comparison to {} (seed {})",
+                path.display(),
+                manifest.seed
+            ),
+        );
         return Ok(());
     }
     let states = compare::states(path, manifest)?;
     let finished = states.iter().filter(|state| state.is_finished()).count();
-    let unusable = match states.iter().filter(|state| matches!(state, State::Unusable(_))).count() {
+    let unusable = match states
+        .iter()
+        .filter(|state| matches!(state, State::Unusable(_)))
+        .count()
+    {
         0 => String::new(),
         runs if again => format!("; repeating {runs} unusable"),
         runs => format!("; {runs} unusable (repeat with --again)"),
@@ -341,27 +555,49 @@ fn announce(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()>
     );
     let version = env!("CARGO_PKG_VERSION");
     if manifest.chaos != version {
-        let text = format!("chaos {} started this comparison; runs recorded by {version} may not be comparable", manifest.chaos);
+        let text = format!(
+            "chaos {} started this comparison; runs recorded by {version} may not be comparable",
+            manifest.chaos
+        );
         screen.note(Tone::Warning, &text);
     }
     Ok(())
 }
 
 fn warn(text: &str, globals: Globals) -> std::io::Result<()> {
-    writeln!(Output::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, text))
+    writeln!(
+        Output::stderr(),
+        "{}",
+        globals
+            .painter_for(&std::io::stderr())
+            .paint(Tone::Warning, text)
+    )
 }
 
 fn warn_of_unusable(folder: &Path, manifest: &Manifest, globals: Globals) -> anyhow::Result<()> {
-    let unusable = compare::states(folder, manifest)?.into_iter().filter(|state| matches!(state, State::Unusable(_))).count();
+    let unusable = compare::states(folder, manifest)?
+        .into_iter()
+        .filter(|state| matches!(state, State::Unusable(_)))
+        .count();
     if unusable > 0 {
         let all = manifest.runs.len();
         let folder = folder.display();
-        warn(&format!("{unusable} of {all} runs are unusable; repeat them with: chaos compare --resume {folder} --again"), globals)?;
+        warn(
+            &format!(
+                "{unusable} of {all} runs are unusable; repeat them with: chaos compare --resume \
+                 {folder} --again"
+            ),
+            globals,
+        )?;
     }
     Ok(())
 }
 
-fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+fn compare_folders(
+    folders: &[PathBuf],
+    arguments: &Arguments,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
     let options = [
         (!arguments.changes.0.is_empty()).then_some("--vary"),
         arguments.repeat.map(|_| "--repeat"),
@@ -377,13 +613,35 @@ fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals)
         let all = manifest.runs.len();
         let missing = manifest.runs.len() - loaded.finished;
         if missing > 0 {
-            warn(&format!("{missing} of {all} runs are missing; run them with: chaos compare --resume {}", folder.display()), globals)?;
+            warn(
+                &format!(
+                    "{missing} of {all} runs are missing; run them with: chaos compare --resume {}",
+                    folder.display()
+                ),
+                globals,
+            )?;
         }
         warn_of_unusable(folder, &manifest, globals)?;
-        let again = if loaded.finished > 0 && !arguments.json { Destination::Rewrite(folder) } else { Destination::None };
-        return report_recorded(&loaded.variants, arguments, globals, Some((folder, &manifest)), again);
+        let again = if loaded.finished > 0 && !arguments.json {
+            Destination::Rewrite(folder)
+        } else {
+            Destination::None
+        };
+        return report_recorded(
+            &loaded.variants,
+            arguments,
+            globals,
+            Some((folder, &manifest)),
+            again,
+        );
     }
-    report_recorded(&compare::of_folders(folders)?, arguments, globals, None, Destination::None)
+    report_recorded(
+        &compare::of_folders(folders)?,
+        arguments,
+        globals,
+        None,
+        Destination::None,
+    )
 }
 
 /// Writes the report to `--out` if given, otherwise as `files` specifies.
@@ -394,8 +652,18 @@ fn report_recorded(
     stored: Option<(&Path, &Manifest)>,
     files: Destination<'_>,
 ) -> anyhow::Result<Exit> {
-    let folder = arguments.out.as_deref().map(compare::empty_folder).transpose()?;
-    report_variants(variants, arguments, globals, stored, folder.as_deref().map_or(files, Destination::Separate))
+    let folder = arguments
+        .out
+        .as_deref()
+        .map(compare::empty_folder)
+        .transpose()?;
+    report_variants(
+        variants,
+        arguments,
+        globals,
+        stored,
+        folder.as_deref().map_or(files, Destination::Separate),
+    )
 }
 
 fn report_variants(
@@ -406,8 +674,22 @@ fn report_variants(
     files: Destination<'_>,
 ) -> anyhow::Result<Exit> {
     let runs: Vec<PathBuf> = match stored {
-        Some((folder, manifest)) => manifest.runs.iter().map(|run| folder.join(compare::RUNS).join(&run.folder)).collect(),
-        None => arguments.targets.iter().chain(arguments.variants.iter().flat_map(|variant| &variant.folders)).cloned().collect(),
+        Some((folder, manifest)) => manifest
+            .runs
+            .iter()
+            .map(|run| folder.join(compare::RUNS).join(&run.folder))
+            .collect(),
+        None => arguments
+            .targets
+            .iter()
+            .chain(
+                arguments
+                    .variants
+                    .iter()
+                    .flat_map(|variant| &variant.folders),
+            )
+            .cloned()
+            .collect(),
     };
     let format = match (arguments.json, arguments.markdown) {
         (true, _) => Format::Json,
@@ -415,7 +697,18 @@ fn report_variants(
         _ => Format::Text,
     };
     let manifest = stored.map(|(_, manifest)| manifest);
-    let output_options =
-        OutputOptions { format, details: arguments.details, runs: &runs, colours: globals.colours_on(&std::io::stdout()), manifest, files };
-    print_report(variants, output_options, &mut Output::stdout(), &mut Output::stderr())
+    let output_options = OutputOptions {
+        format,
+        details: arguments.details,
+        runs: &runs,
+        colours: globals.colours_on(&std::io::stdout()),
+        manifest,
+        files,
+    };
+    print_report(
+        variants,
+        output_options,
+        &mut Output::stdout(),
+        &mut Output::stderr(),
+    )
 }

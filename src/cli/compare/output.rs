@@ -42,11 +42,13 @@ pub(super) enum Destination<'a> {
     Separate(&'a Path),
     /// Next to the runs of a comparison that has just finished.
     WithRuns(&'a Path),
-    /// Next to the runs, replacing earlier files. A write failure is only a warning, because the user asked for the table.
+    /// Next to the runs, replacing earlier files. A write failure is only a warning, because the
+    /// user asked for the table.
     Rewrite(&'a Path),
 }
 
-/// Compares the variants, writes the files and prints the table. Returns `Exit::Unknown` if no run is usable.
+/// Compares the variants, writes the files and prints the table. Returns `Exit::Unknown` if no run
+/// is usable.
 pub(super) fn print_report(
     variants: &[VariantRuns],
     options: OutputOptions<'_>,
@@ -65,7 +67,10 @@ pub(super) fn print_report(
         Destination::Rewrite(folder) => match write_files(folder, variants, &findings, options) {
             Ok(()) => Some(folder),
             Err(error) => {
-                writeln!(warnings, "warning: the report files were not updated: {error}")?;
+                writeln!(
+                    warnings,
+                    "warning: the report files were not updated: {error}"
+                )?;
                 None
             }
         },
@@ -73,7 +78,9 @@ pub(super) fn print_report(
     let report = match options.format {
         Format::Json => json::compare_json(&findings)?,
         Format::Markdown => markdown::render(&findings, &alerts(variants), options.details),
-        Format::Text if options.details => text::render(&findings, &alerts(variants), options.colours),
+        Format::Text if options.details => {
+            text::render(&findings, &alerts(variants), options.colours)
+        }
         Format::Text => screen::render(&findings, &alerts(variants), options.colours),
     };
     write!(out, "{report}")?;
@@ -82,39 +89,79 @@ pub(super) fn print_report(
     {
         writeln!(out, "Report: {}", folder.join(COMPARE).display())?;
     }
-    Ok(if findings.has_usable_runs() { Exit::Success } else { Exit::Unknown })
+    Ok(if findings.has_usable_runs() {
+        Exit::Success
+    } else {
+        Exit::Unknown
+    })
 }
 
 /// For each variant with failed or indeterminate records, the errors of its first such run.
 fn errors(variants: &[VariantRuns], folders: &[PathBuf]) -> anyhow::Result<Vec<String>> {
-    let counts_failures =
-        |metric: &RunMetric| ["records.failed", "records.indeterminate"].contains(&metric.name.metric.as_str()) && metric.value > Some(0.0);
+    let counts_failures = |metric: &RunMetric| {
+        ["records.failed", "records.indeterminate"].contains(&metric.name.metric.as_str())
+            && metric.value > Some(0.0)
+    };
     let mut all = Vec::new();
     for variant in variants.iter().filter(|variant| !variant.is_control) {
-        let Some(run) = variant.runs.iter().find(|run| run.metrics.iter().any(counts_failures)) else { continue };
+        let Some(run) = variant
+            .runs
+            .iter()
+            .find(|run| run.metrics.iter().any(counts_failures))
+        else {
+            continue;
+        };
         for folder in folders.iter().filter(|folder| folder.ends_with(&run.name)) {
             let replay = Replay::read(folder)?;
             // Runs in different directories can have one name.
-            let errors = replay.run().filter(|started| started.steady_at == run.started_at).and_then(|_| replay.findings().errors());
+            let errors = replay
+                .run()
+                .filter(|started| started.steady_at == run.started_at)
+                .and_then(|_| replay.findings().errors());
             all.extend(errors.map(|errors| format!("in a run of {}, {errors}", variant.name)));
         }
     }
     Ok(all)
 }
 
-fn write_files(folder: &Path, variants: &[VariantRuns], findings: &ComparisonFindings, options: OutputOptions<'_>) -> anyhow::Result<()> {
-    let plan = options.manifest.map(|manifest| ComparedPlan { name: &manifest.plan, path: &manifest.plan_path, seed: manifest.seed });
-    let runs = matches!(options.files, Destination::WithRuns(_) | Destination::Rewrite(_)).then_some(RUNS);
+fn write_files(
+    folder: &Path,
+    variants: &[VariantRuns],
+    findings: &ComparisonFindings,
+    options: OutputOptions<'_>,
+) -> anyhow::Result<()> {
+    let plan = options.manifest.map(|manifest| ComparedPlan {
+        name: &manifest.plan,
+        path: &manifest.plan_path,
+        seed: manifest.seed,
+    });
+    let runs = matches!(
+        options.files,
+        Destination::WithRuns(_) | Destination::Rewrite(_)
+    )
+    .then_some(RUNS);
     let files = [
         ("compare.csv", csv::compare_csv(findings)?),
         ("differences.csv", csv::differences_csv(findings)?),
         ("runs.csv", csv::runs_csv(variants)?),
         ("compare.json", json::compare_json(findings)?),
-        (COMPARE, page(Content { findings, plan, runs }, &alerts(variants), &load_tests(variants, options.runs))?),
+        (
+            COMPARE,
+            page(
+                Content {
+                    findings,
+                    plan,
+                    runs,
+                },
+                &alerts(variants),
+                &load_tests(variants, options.runs),
+            )?,
+        ),
     ];
     for (name, content) in files {
         let path = folder.join(name);
-        std::fs::write(&path, content).map_err(|error| anyhow::anyhow!("cannot write {}: {error}", path.display()))?;
+        std::fs::write(&path, content)
+            .map_err(|error| anyhow::anyhow!("cannot write {}: {error}", path.display()))?;
     }
     Ok(())
 }
@@ -129,26 +176,55 @@ mod tests {
         let format = if json { Format::Json } else { Format::Text };
         let exit = print_report(
             &[],
-            OutputOptions { format, details: false, runs: &[], colours: false, manifest: None, files },
+            OutputOptions {
+                format,
+                details: false,
+                runs: &[],
+                colours: false,
+                manifest: None,
+                files,
+            },
             &mut out,
             &mut warnings,
         );
-        (exit, String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap())
+        (
+            exit,
+            String::from_utf8(out).unwrap(),
+            String::from_utf8(warnings).unwrap(),
+        )
     }
 
     #[test]
     fn all_files_are_written_and_the_page_is_named() {
         let folder = tempfile::tempdir().unwrap();
         let (exit, out, warnings) = printed(Destination::Separate(folder.path()), false);
-        assert!(matches!(exit.unwrap(), Exit::Unknown) && warnings.is_empty(), "{warnings}");
-        assert!(out.ends_with(&format!("Report: {}\n", folder.path().join(COMPARE).display())), "{out}");
-        for file in ["compare.csv", "differences.csv", "runs.csv", "compare.json", COMPARE] {
+        assert!(
+            matches!(exit.unwrap(), Exit::Unknown) && warnings.is_empty(),
+            "{warnings}"
+        );
+        assert!(
+            out.ends_with(&format!(
+                "Report: {}\n",
+                folder.path().join(COMPARE).display()
+            )),
+            "{out}"
+        );
+        for file in [
+            "compare.csv",
+            "differences.csv",
+            "runs.csv",
+            "compare.json",
+            COMPARE,
+        ] {
             assert!(folder.path().join(file).is_file(), "no {file}");
         }
         let (_, out, _) = printed(Destination::None, false);
         assert!(!out.contains("Report"), "{out}");
         let (_, out, _) = printed(Destination::WithRuns(folder.path()), true);
-        assert_eq!(out, std::fs::read_to_string(folder.path().join("compare.json")).unwrap());
+        assert_eq!(
+            out,
+            std::fs::read_to_string(folder.path().join("compare.json")).unwrap()
+        );
     }
 
     #[test]
@@ -157,7 +233,14 @@ mod tests {
         std::fs::create_dir(folder.path().join(COMPARE)).unwrap();
         let (exit, out, warnings) = printed(Destination::Rewrite(folder.path()), false);
         assert!(exit.is_ok() && !out.contains("Report"), "{out}");
-        assert!(warnings.starts_with("warning: the report files were not updated: cannot write "), "{warnings}");
-        assert!(printed(Destination::Separate(folder.path()), false).0.is_err());
+        assert!(
+            warnings.starts_with("warning: the report files were not updated: cannot write "),
+            "{warnings}"
+        );
+        assert!(
+            printed(Destination::Separate(folder.path()), false)
+                .0
+                .is_err()
+        );
     }
 }

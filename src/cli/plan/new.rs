@@ -46,15 +46,24 @@ pub(super) fn run(args: &NewArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let (old_name, text) = source(&args.from)?;
     let name = args.name.as_deref().unwrap_or(&old_name);
     template::check_name(name).map_err(UsageError)?;
-    let file = args.out.clone().unwrap_or_else(|| PathBuf::from(format!("{name}.toml")));
+    let file = args
+        .out
+        .clone()
+        .unwrap_or_else(|| PathBuf::from(format!("{name}.toml")));
     if file == Path::new("-") {
         write!(out, "{}", template::renamed(&text, name, false))?;
         return Ok(Exit::Success);
     }
-    let is_beside_schema = file.parent().is_some_and(|folder| folder.join(SCHEMA_FILE).is_file());
+    let is_beside_schema = file
+        .parent()
+        .is_some_and(|folder| folder.join(SCHEMA_FILE).is_file());
     write_new(&file, &template::renamed(&text, name, is_beside_schema))?;
     let file = file.display();
-    writeln!(out, "Created {file}. Next steps:\n  chaos plan check {file}\n  chaos run --dry-run {file}\n  chaos run {file}")?;
+    writeln!(
+        out,
+        "Created {file}. Next steps:\n  chaos plan check {file}\n  chaos run --dry-run {file}\n  \
+         chaos run {file}"
+    )?;
     Ok(Exit::Success)
 }
 
@@ -66,9 +75,14 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
     if !Path::new(from).exists() && built_in::text(from).is_none() {
         let hint = match template::nearest_to(from).or_else(|| built_in::nearest_to(from)) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => format!("the templates are {}", template::ALL.map(|template| template.name).join(", ")),
+            None => format!(
+                "the templates are {}",
+                template::ALL.map(|template| template.name).join(", ")
+            ),
         };
-        return Err(UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into());
+        return Err(
+            UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into(),
+        );
     }
     let plan = plan::read_file(Path::new(from))?.plan;
     // The new plan refers to the same files, and must not embed a stale copy of them.
@@ -77,16 +91,23 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
 
 /// Writes a file that must not exist yet.
 fn write_new(file: &Path, text: &str) -> anyhow::Result<()> {
-    let created = std::fs::OpenOptions::new().write(true).create_new(true).open(file);
+    let created = std::fs::OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .open(file);
     let written = created.and_then(|mut file| file.write_all(text.as_bytes()));
     let shown = file.display();
     match written.as_ref().map_err(io::Error::kind) {
-        Err(ErrorKind::AlreadyExists) => {
-            Err(UsageError(format!("{shown} already exists; choose another name, or another file with --out")).into())
-        }
+        Err(ErrorKind::AlreadyExists) => Err(UsageError(format!(
+            "{shown} already exists; choose another name, or another file with --out"
+        ))
+        .into()),
         Err(ErrorKind::NotFound) => {
             let folder = file.parent().unwrap_or(Path::new("")).display();
-            Err(UsageError(format!("cannot write {shown}: directory {folder} does not exist")).into())
+            Err(UsageError(format!(
+                "cannot write {shown}: directory {folder} does not exist"
+            ))
+            .into())
         }
         _ => written.with_context(|| format!("cannot write {shown}")),
     }

@@ -1,4 +1,5 @@
-//! The part of a dry run that shows the existing cluster, each worker's clients and the Kubernetes manifests.
+//! The part of a dry run that shows the existing cluster, each worker's clients and the Kubernetes
+//! manifests.
 
 use serde_json::{Value, json};
 
@@ -22,17 +23,30 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    pub(super) fn of(plan: &Scenario, workers: Option<&Workers>, target: &KubeTarget) -> Result<Self, ClusterError> {
+    pub(super) fn of(
+        plan: &Scenario,
+        workers: Option<&Workers>,
+        target: &KubeTarget,
+    ) -> Result<Self, ClusterError> {
         let mut preview = Self::default();
         if let Some(pods) = &plan.node_map.pods {
             let namespace = pods.namespace.as_ref().or(target.namespace.as_ref());
-            preview.manifests.push(kubernetes::role("chaos-faults", namespace.map(String::as_str), &brokers::RULES));
+            preview.manifests.push(kubernetes::role(
+                "chaos-faults",
+                namespace.map(String::as_str),
+                &brokers::RULES,
+            ));
         }
         if let Some(workers) = workers {
             let division = workers.divide(plan)?;
             preview.workers = division.counts();
             preview.undivided = division.undivided;
-            preview.manifests.extend(workers.job.iter().flat_map(|job| job.preview(workers.count, plan)));
+            preview.manifests.extend(
+                workers
+                    .job
+                    .iter()
+                    .flat_map(|job| job.preview(workers.count, plan)),
+            );
         }
         Ok(preview)
     }
@@ -41,20 +55,48 @@ impl Preview {
         let mut lines = Vec::new();
         let mut table = Table::new(&["worker", "producers", "requesters", "members"]);
         for (counts, worker) in self.workers.iter().zip(1..) {
-            table.row([worker].into_iter().chain(*counts).map(|count| grouped(count.into())));
+            table.row(
+                [worker]
+                    .into_iter()
+                    .chain(*counts)
+                    .map(|count| grouped(count.into())),
+            );
         }
-        let undivided = (!self.undivided.is_empty()).then(|| format!("  The coordinator runs {}.", self.undivided.join(", ")));
-        let cluster = self.topology.iter().flat_map(Topology::lines).map(|line| format!("  {line}")).collect();
+        let undivided = (!self.undivided.is_empty())
+            .then(|| format!("  The coordinator runs {}.", self.undivided.join(", ")));
+        let cluster = self
+            .topology
+            .iter()
+            .flat_map(Topology::lines)
+            .map(|line| format!("  {line}"))
+            .collect();
         push_section(&mut lines, "Existing cluster", cluster, style);
-        push_section(&mut lines, "Workers", table.lines(style).into_iter().chain(undivided).collect(), style);
-        let manifests = self.manifests.iter().map(|manifest| format!("---\n{manifest:#}")).collect();
-        push_section(&mut lines, "Kubernetes manifests: chaos needs each Role, and creates the rest itself", manifests, style);
+        push_section(
+            &mut lines,
+            "Workers",
+            table.lines(style).into_iter().chain(undivided).collect(),
+            style,
+        );
+        let manifests = self
+            .manifests
+            .iter()
+            .map(|manifest| format!("---\n{manifest:#}"))
+            .collect();
+        push_section(
+            &mut lines,
+            "Kubernetes manifests: chaos needs each Role, and creates the rest itself",
+            manifests,
+            style,
+        );
         lines.iter().map(|line| format!("{line}\n")).collect()
     }
 
     pub(super) fn added_to(&self, mut document: Value) -> Value {
-        let worker =
-            |[producers, requesters, members]: &[u32; 3]| json!({ "producers": producers, "requesters": requesters, "members": members });
+        let worker = |[producers, requesters, members]: &[u32; 3]| {
+            json!(
+                { "producers": producers, "requesters": requesters, "members": members }
+            )
+        };
         if let Some(topology) = &self.topology {
             document["existing_cluster"] = json!(topology);
         }

@@ -21,8 +21,9 @@ use crate::report::text::table::{Table, WIDTH, push_section};
 use crate::run::{DryRun, Sample, Samples};
 
 /// A caveat for estimates that come from the plan alone.
-const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
-     missing topics cause additional requests.";
+const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: one per topic and \
+                                 client, plus periodic refreshes. Steps and missing topics cause \
+                                 additional requests.";
 
 pub(super) fn print(
     plan: &Scenario,
@@ -32,20 +33,37 @@ pub(super) fn print(
     out: &mut dyn Write,
     colour: bool,
 ) -> std::io::Result<()> {
-    let DryRun { samples, notes, warnings, disk, .. } = found;
+    let DryRun {
+        samples,
+        notes,
+        warnings,
+        disk,
+        ..
+    } = found;
     if json {
         let mut value = fleet.added_to(value(plan, warnings));
         if !samples.is_empty() {
             value["samples"] = json!(samples);
         }
         value["notes"] = json!(notes);
-        value["disk"] = json!({ "needed_bytes_min": disk.needed_bytes(), "free_bytes": disk.free_bytes() });
+        value["disk"] =
+            json!({ "needed_bytes_min": disk.needed_bytes(), "free_bytes": disk.free_bytes() });
         return writeln!(out, "{value:#}");
     }
-    write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
+    write!(
+        out,
+        "{}{}",
+        text(plan, warnings, Style { colour }),
+        fleet.text(Style { colour })
+    )?;
     let mut lines = Vec::new();
     for (title, section) in [("Records", &sample_lines(samples)), ("Notes", notes)] {
-        push_section(&mut lines, title, section.iter().map(|line| format!("  {line}")).collect(), Style { colour });
+        push_section(
+            &mut lines,
+            title,
+            section.iter().map(|line| format!("  {line}")).collect(),
+            Style { colour },
+        );
     }
     for line in &lines {
         writeln!(out, "{line}")?;
@@ -55,13 +73,32 @@ pub(super) fn print(
 
 pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
     let mut lines = Vec::new();
-    for Samples { group, records, format, remark, samples } in all {
-        let of_file = records.map(|records| format!(", of {} in the file", grouped(records))).unwrap_or_default();
-        let format = format.map(|format| format!(" (format = \"{format}\")")).unwrap_or_default();
+    for Samples {
+        group,
+        records,
+        format,
+        remark,
+        samples,
+    } in all
+    {
+        let of_file = records
+            .map(|records| format!(", of {} in the file", grouped(records)))
+            .unwrap_or_default();
+        let format = format
+            .map(|format| format!(" (format = \"{format}\")"))
+            .unwrap_or_default();
         lines.push(format!("The first records of `{group}`{of_file}{format}:"));
-        for Sample { key, headers, value } in samples {
-            let headers = headers.iter().map(|(name, value)| format!("{name}: {}  ", value.as_deref().unwrap_or("null")));
-            let before = String::from_iter(key.iter().map(|key| format!("key {key}  ")).chain(headers));
+        for Sample {
+            key,
+            headers,
+            value,
+        } in samples
+        {
+            let headers = headers
+                .iter()
+                .map(|(name, value)| format!("{name}: {}  ", value.as_deref().unwrap_or("null")));
+            let before =
+                String::from_iter(key.iter().map(|key| format!("key {key}  ")).chain(headers));
             lines.push(format!("  {before}{}", value.as_deref().unwrap_or("null")));
         }
         lines.extend(remark.map(|remark| format!("About that file: {remark}.")));
@@ -71,29 +108,96 @@ pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
 
 fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     let forecast = Forecast::of_scenario(plan);
-    let mut lines = vec![style.heading(&format!("{}: dry run; nothing is started or written", plan.name))];
+    let mut lines = vec![style.heading(&format!(
+        "{}: dry run; nothing is started or written",
+        plan.name
+    ))];
     if plan.needs_existing_cluster() {
-        let cluster = plan.existing.as_ref().map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
-        lines.push(format!("{}, seed {}, on an existing cluster{}", plan.source.path, plan.seed, cluster.unwrap_or_default()));
+        let cluster = plan
+            .existing
+            .as_ref()
+            .map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
+        lines.push(format!(
+            "{}, seed {}, on an existing cluster{}",
+            plan.source.path,
+            plan.seed,
+            cluster.unwrap_or_default()
+        ));
     } else {
         let nodes = plan.cluster.layout.describe(plan.cluster.uses_zookeeper);
-        lines.push(format!("{}, seed {}, {}: {nodes}", plan.source.path, plan.seed, plan.cluster.release()));
+        lines.push(format!(
+            "{}, seed {}, {}: {nodes}",
+            plan.source.path,
+            plan.seed,
+            plan.cluster.release()
+        ));
         lines.extend(wrapped(&requirements(plan, &forecast), WIDTH));
     }
-    push_section(&mut lines, "Nodes", show_groups::node_text(&plan.node_map).iter().map(|line| format!("  {line}")).collect(), style);
-    push_section(&mut lines, "Timeline from the start of the load", timeline_table(plan).lines(style), style);
+    push_section(
+        &mut lines,
+        "Nodes",
+        show_groups::node_text(&plan.node_map)
+            .iter()
+            .map(|line| format!("  {line}"))
+            .collect(),
+        style,
+    );
+    push_section(
+        &mut lines,
+        "Timeline from the start of the load",
+        timeline_table(plan).lines(style),
+        style,
+    );
     push_section(&mut lines, "Load", load(&forecast).lines(style), style);
-    let groups = plan.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
+    let groups = plan
+        .groups
+        .iter()
+        .flat_map(show_groups::text)
+        .map(|line| format!("  {line}"))
+        .collect();
     push_section(&mut lines, "Consumer groups", groups, style);
-    let apps = plan.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
+    let apps = plan
+        .apps
+        .iter()
+        .flat_map(show_groups::app_text)
+        .map(|line| format!("  {line}"))
+        .collect();
     push_section(&mut lines, "Applications", apps, style);
-    push_section(&mut lines, "Rules", plan.rules.iter().map(|rule| format!("  {}", show_groups::rule_text(rule))).collect(), style);
-    let effects = show_effects::text(&plan.effects).iter().map(|line| format!("  {line}")).collect();
+    push_section(
+        &mut lines,
+        "Rules",
+        plan.rules
+            .iter()
+            .map(|rule| format!("  {}", show_groups::rule_text(rule)))
+            .collect(),
+        style,
+    );
+    let effects = show_effects::text(&plan.effects)
+        .iter()
+        .map(|line| format!("  {line}"))
+        .collect();
     push_section(&mut lines, "Flows, checks and helpers", effects, style);
-    push_section(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
-    let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
+    push_section(
+        &mut lines,
+        "Requesters",
+        requesters(&forecast).lines(style),
+        style,
+    );
+    let expected = plan
+        .expectations
+        .iter()
+        .map(|expectation| format!("  {expectation}"))
+        .collect();
     push_section(&mut lines, "Expectations", expected, style);
-    push_section(&mut lines, "Aborts if", plan.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
+    push_section(
+        &mut lines,
+        "Aborts if",
+        plan.abort_if
+            .iter()
+            .map(|condition| format!("  {condition}"))
+            .collect(),
+        style,
+    );
     lines.push(String::new());
     lines.extend(wrapped(STEADY_STATE_NOTE, WIDTH));
     for warning in warnings {
@@ -109,18 +213,27 @@ fn requirements(plan: &Scenario, forecast: &Forecast) -> String {
         NetworkMode::Host => "the host network",
     };
     let mut text = format!(
-        "Requires {} Kafka nodes with up to {} MiB of memory in total, {network} and {ports} ports on 127.0.0.1; {} clients open up to \
-         {} connections.",
+        "Requires {} Kafka nodes with up to {} MiB of memory in total, {network} and {ports} \
+         ports on 127.0.0.1; {} clients open up to {} connections.",
         forecast.nodes,
         forecast.memory_bytes >> 20,
         grouped(forecast.clients()),
         grouped(forecast.connections_max()),
     );
-    let engines =
-        plan.producers.iter().map(|group| (&group.name, group.engine)).chain(plan.groups.iter().map(|group| (&group.name, group.engine)));
-    let java_groups: Vec<&str> = engines.filter(|(_, engine)| *engine == EngineKind::Java).map(|(name, _)| name.as_str()).collect();
+    let engines = plan
+        .producers
+        .iter()
+        .map(|group| (&group.name, group.engine))
+        .chain(plan.groups.iter().map(|group| (&group.name, group.engine)));
+    let java_groups: Vec<&str> = engines
+        .filter(|(_, engine)| *engine == EngineKind::Java)
+        .map(|(name, _)| name.as_str())
+        .collect();
     if !java_groups.is_empty() {
-        text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", java_groups.join(", ")));
+        text.push_str(&format!(
+            " The clients of {} run in separate JVMs, which need additional memory.",
+            java_groups.join(", ")
+        ));
     }
     text
 }
@@ -129,31 +242,65 @@ fn timeline_table(plan: &Scenario) -> Table {
     let timeline = plan.timeline();
     let mut table = Table::new(&["expected", "<range", "<event"]);
     let row = |at: Estimate, what: String| [show::time_text(at), range(at), what];
-    table.row(row(Estimate::default(), format!("warm-up for {}", units::show_duration(plan.phases.warmup))));
-    let steady = format!("steady state for {} (baseline)", units::show_duration(plan.phases.steady));
+    table.row(row(
+        Estimate::default(),
+        format!("warm-up for {}", units::show_duration(plan.phases.warmup)),
+    ));
+    let steady = format!(
+        "steady state for {} (baseline)",
+        units::show_duration(plan.phases.steady)
+    );
     table.row(row(Estimate::exactly(timeline.steady_at), steady));
     for ((at, step), number) in timeline.steps.iter().zip(1..) {
-        table.row(row(*at, format!("{} (step {number}, line {})", step.operation.summary, step.line)));
+        table.row(row(
+            *at,
+            format!(
+                "{} (step {number}, line {})",
+                step.operation.summary, step.line
+            ),
+        ));
         rounds(&mut table, step, 1);
     }
-    table.row(row(timeline.recovery_at, format!("recovery for {}", units::show_duration(plan.phases.recovery))));
+    table.row(row(
+        timeline.recovery_at,
+        format!(
+            "recovery for {}",
+            units::show_duration(plan.phases.recovery)
+        ),
+    ));
     table.row(row(timeline.end_at, "end of the load".to_owned()));
     table
 }
 
 /// Steps inside `repeat`, with their times within a round.
 fn rounds(table: &mut Table, step: &Timed, depth: usize) {
-    let Work::Repeat(_, steps) = &step.operation.work else { return };
+    let Work::Repeat(_, steps) = &step.operation.work else {
+        return;
+    };
     for inner in steps {
-        let what = format!("{:width$}{} (line {})", "", inner.operation.summary, inner.line, width = 2 * depth);
-        table.row([format!("+{}", units::show_duration(inner.at)), "in each round".to_owned(), what]);
+        let what = format!(
+            "{:width$}{} (line {})",
+            "",
+            inner.operation.summary,
+            inner.line,
+            width = 2 * depth
+        );
+        table.row([
+            format!("+{}", units::show_duration(inner.at)),
+            "in each round".to_owned(),
+            what,
+        ]);
         rounds(table, inner, depth + 1);
     }
 }
 
 /// The range of an estimate; empty for an exact time.
 fn range(at: Estimate) -> String {
-    if at.least == at.most { String::new() } else { format!("{} to {}", whole_seconds(at.least), whole_seconds(at.most)) }
+    if at.least == at.most {
+        String::new()
+    } else {
+        format!("{} to {}", whole_seconds(at.least), whole_seconds(at.most))
+    }
 }
 
 fn whole_seconds(time: Duration) -> String {
@@ -161,10 +308,21 @@ fn whole_seconds(time: Duration) -> String {
 }
 
 fn load(forecast: &Forecast) -> Table {
-    let mut table =
-        Table::new(&["<group", "producers", "clients", "records/s", "bytes/s", "records", "connections", "Metadata requests", "<duration"]);
+    let mut table = Table::new(&[
+        "<group",
+        "producers",
+        "clients",
+        "records/s",
+        "bytes/s",
+        "records",
+        "connections",
+        "Metadata requests",
+        "<duration",
+    ]);
     for group in &forecast.groups {
-        let per_second = |amount: Option<f64>, show: fn(u64) -> String| amount.map_or("?".to_owned(), |amount| show(amount.round() as u64));
+        let per_second = |amount: Option<f64>, show: fn(u64) -> String| {
+            amount.map_or("?".to_owned(), |amount| show(amount.round() as u64))
+        };
         table.row([
             group.name.clone(),
             grouped(group.producers.into()),
@@ -173,7 +331,9 @@ fn load(forecast: &Forecast) -> Table {
             per_second(group.bytes_per_second, bytes),
             per_second(group.records, grouped),
             format!("<= {}", grouped(group.connections_max)),
-            group.metadata_requests.map_or("?".to_owned(), |count| format!("~{}", grouped(count))),
+            group
+                .metadata_requests
+                .map_or("?".to_owned(), |count| format!("~{}", grouped(count))),
             format!("~{}", whole_seconds(group.sends_for)),
         ]);
     }
@@ -185,7 +345,12 @@ fn requesters(forecast: &Forecast) -> Table {
     for group in &forecast.requesters {
         let rounded = |amount: f64| grouped(amount.round() as u64);
         let of_run = format!("~{}", rounded(group.metadata_requests));
-        table.row([group.name.clone(), grouped(group.requesters.into()), rounded(group.requests_per_second), of_run]);
+        table.row([
+            group.name.clone(),
+            grouped(group.requesters.into()),
+            rounded(group.requests_per_second),
+            of_run,
+        ]);
     }
     table
 }
@@ -274,7 +439,9 @@ is = "== 0"
 "#;
 
     fn plan() -> Scenario {
-        plan::read("plans/dry.toml", PLAN).unwrap_or_else(|problems| panic!("{problems}")).plan
+        plan::read("plans/dry.toml", PLAN)
+            .unwrap_or_else(|problems| panic!("{problems}"))
+            .plan
     }
 
     #[test]
@@ -288,9 +455,29 @@ is = "== 0"
         let value = value(&plan(), &["a remark".to_owned()]);
         assert_eq!(
             value["needs"],
-            json!({ "nodes": 3, "memory_bytes": 3_u64 * (768 << 20), "ports": 6, "clients": 53, "connections_max": 206 })
+            json!(
+                {
+                    "nodes": 3,
+                    "memory_bytes": 3_u64 * (768 << 20),
+                    "ports": 6,
+                    "clients": 53,
+                    "connections_max": 206
+                }
+            )
         );
-        assert_eq!((&value["load"][0]["records_per_second"], &value["load"][1]["records_per_second"]), (&json!(1000.0), &Value::Null));
-        assert_eq!((&value["steps"][0]["at_ms"]["expected"], &value["warnings"][0]), (&json!(15_000), &json!("a remark")));
+        assert_eq!(
+            (
+                &value["load"][0]["records_per_second"],
+                &value["load"][1]["records_per_second"]
+            ),
+            (&json!(1000.0), &Value::Null)
+        );
+        assert_eq!(
+            (
+                &value["steps"][0]["at_ms"]["expected"],
+                &value["warnings"][0]
+            ),
+            (&json!(15_000), &json!("a remark"))
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! `chaos trace`: finds which layer of a live cluster is stuck, once or continuously.
 //!
-//! `probe::trace` queries and diagnoses the cluster. This module prints the result as text ([`page`]), as JSON, or as one line per change.
+//! `probe::trace` queries and diagnoses the cluster. This module prints the result as text
+//! ([`page`]), as JSON, or as one line per change.
 
 mod page;
 
@@ -21,11 +22,14 @@ use crate::clock::{Clock, millis};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
 use crate::model::units;
-use crate::probe::trace::{Change, ClusterSnapshot, Diagnosis, Outcome, Scope, Subject, TraceRound, Tracer};
+use crate::probe::trace::{
+    Change, ClusterSnapshot, Diagnosis, Outcome, Scope, Subject, TraceRound, Tracer,
+};
 use crate::probe::trace::{changes, diagnose};
 use crate::ui::colour::{Painter, Tone};
 
-/// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not respond.
+/// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not
+/// respond.
 pub(super) const LOOKUPS_MAX: usize = 32;
 
 /// Valid values of `--timeout`.
@@ -34,12 +38,13 @@ const TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::fr
 const QUERY_PERCENT: u32 = 88;
 /// A second poll is made only if the first took at most this long.
 const FIRST_POLL_MAX: Duration = Duration::from_secs(1);
-/// Start of the second poll, relative to the first. By then a transient change is over, and a recently live node has either fetched again
-/// or is overdue.
+/// Start of the second poll, relative to the first. By then a transient change is over, and a
+/// recently live node has either fetched again or is overdue.
 const SECOND_POLL_AT: Duration = Duration::from_secs(2);
 /// Minimum interval between polls of `--watch`.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// The share of `--timeout` for a poll of `--watch`. It is smaller, so that an unresponsive node delays other changes less.
+/// The share of `--timeout` for a poll of `--watch`. It is smaller, so that an unresponsive node
+/// delays other changes less.
 const WATCH_PERCENT: u32 = 50;
 
 #[derive(Args, Debug)]
@@ -53,28 +58,43 @@ Examples:
   chaos trace --bootstrap 10.0.0.1:9092 --watch
   chaos trace --bootstrap 10.0.0.1:9092 --json | jq -r .sentence
 
-This command is read-only and reports within --timeout, even if nodes do not respond. Use --command-config for
+This command is read-only and reports within --timeout, even if nodes do not respond. Use \
+                        --command-config for
 TLS or SASL listeners.
-Exit codes: 0 healthy, 1 unhealthy or inconsistent, 2 invalid arguments, 3 no broker reachable, 4 inconclusive,
+Exit codes: 0 healthy, 1 unhealthy or inconsistent, 2 invalid arguments, 3 no broker reachable, 4 \
+                        inconclusive,
 130 --watch interrupted.")]
 pub(super) struct TraceArgs {
     /// Bootstrap brokers; all brokers in their metadata are also queried
-    #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
+    #[arg(
+        long,
+        required = true,
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        value_parser = super::host_port
+    )]
     bootstrap: Vec<HostPort>,
     /// Controller listeners to query for the quorum state and the KRaft metadata log
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     controller: Vec<HostPort>,
-    /// ZooKeeper servers of a cluster in ZooKeeper mode, with an optional chroot path, as in zookeeper.connect
+    /// ZooKeeper servers of a cluster in ZooKeeper mode, with an optional chroot path, as in
+    /// zookeeper.connect
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "controller", value_parser = ensemble)]
     zookeeper: Option<Ensemble>,
     /// Client properties file with TLS and SASL settings, as for Kafka's tools
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
-    /// Show all partitions of this topic [default: unhealthy or inconsistent partitions of all topics]
+    /// Show all partitions of this topic [default: unhealthy or inconsistent partitions of all
+    /// topics]
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
     /// Show only this partition of --topic
-    #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
+    #[arg(
+        long,
+        value_name = "N",
+        requires = "topic",
+        value_parser = clap::value_parser!(i32).range(0..)
+    )]
     partition: Option<i32>,
     /// Time limit, from 1s to 5m; raise it on a slow network
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = timeout)]
@@ -88,24 +108,57 @@ pub(super) struct TraceArgs {
 }
 
 fn timeout(text: &str) -> Result<Duration, &'static str> {
-    units::duration(text).ok().filter(|timeout| TIMEOUTS.contains(timeout)).ok_or("expected a duration from 1s to 5m, such as 20s")
+    units::duration(text)
+        .ok()
+        .filter(|timeout| TIMEOUTS.contains(timeout))
+        .ok_or("expected a duration from 1s to 5m, such as 20s")
 }
 
 fn ensemble(text: &str) -> Result<Ensemble, String> {
     let (servers, chroot) = text.split_at(text.find('/').unwrap_or(text.len()));
     let chroot = chroot.trim_end().trim_end_matches('/');
-    let servers: Option<Vec<HostPort>> = servers.split(',').map(|server| super::host_port(server.trim()).ok()).collect();
-    let is_valid = !chroot.contains(char::is_control) && chroot.split('/').skip(1).all(|name| !matches!(name, "" | "." | ".."));
-    let ensemble = servers.filter(|_| is_valid).map(|servers| Ensemble { servers, chroot: chroot.to_owned() });
-    ensemble.ok_or_else(|| "write HOST:PORT[,HOST:PORT][/CHROOT], such as zk1:2181,zk2:2181/kafka".to_owned())
+    let servers: Option<Vec<HostPort>> = servers
+        .split(',')
+        .map(|server| super::host_port(server.trim()).ok())
+        .collect();
+    let is_valid = !chroot.contains(char::is_control)
+        && chroot
+            .split('/')
+            .skip(1)
+            .all(|name| !matches!(name, "" | "." | ".."));
+    let ensemble = servers.filter(|_| is_valid).map(|servers| Ensemble {
+        servers,
+        chroot: chroot.to_owned(),
+    });
+    ensemble.ok_or_else(|| {
+        "write HOST:PORT[,HOST:PORT][/CHROOT], such as zk1:2181,zk2:2181/kafka".to_owned()
+    })
 }
 
 pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyhow::Result<Exit> {
     let clock = Clock::real();
-    let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };
-    let security = args.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
-    let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone()).with_zookeeper(args.zookeeper);
-    let view = Printer { as_json: args.json, painter: Painter { enabled: colour } };
+    let scope = Scope {
+        topic: args.topic.as_deref().map(TopicName::from),
+        partition: args.partition.map(PartitionIndex),
+    };
+    let security = args
+        .command_config
+        .as_deref()
+        .map(command_config::read)
+        .transpose()?
+        .unwrap_or_default();
+    let mut tracer = Tracer::new(
+        args.bootstrap,
+        args.controller,
+        scope,
+        security,
+        clock.clone(),
+    )
+    .with_zookeeper(args.zookeeper);
+    let view = Printer {
+        as_json: args.json,
+        painter: Painter { enabled: colour },
+    };
     if args.watch {
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
@@ -115,7 +168,8 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output, colour: bool) -> anyh
             _ = terminate.recv() => Ok(Exit::Interrupted),
         };
     }
-    let (observation, diagnosis) = poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
+    let (observation, diagnosis) =
+        poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
     let report = ClusterSnapshot::of(&observation, &diagnosis);
     if args.json {
         writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?;
@@ -170,7 +224,12 @@ enum WatchLine<'a> {
 }
 
 /// Polls until standard output is closed.
-async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Printer) -> anyhow::Result<Exit> {
+async fn watch(
+    tracer: &mut Tracer,
+    clock: &Clock,
+    within: Duration,
+    printer: Printer,
+) -> anyhow::Result<Exit> {
     let mut out = Output::stdout();
     let reader = reader();
     let mut before: Option<(TraceRound, Diagnosis)> = None;
@@ -202,16 +261,22 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
     }
 }
 
-/// Standard output as a handle for detecting closure, if it is a pipe or socket. It is never written to.
+/// Standard output as a handle for detecting closure, if it is a pipe or socket. It is never
+/// written to.
 fn reader() -> Option<pipe::Sender> {
     let stdout = std::io::stdout().as_fd().try_clone_to_owned().ok()?;
     pipe::Sender::from_owned_fd_unchecked(stdout).ok()
 }
 
-/// Waits until the reader closes the pipe. Without changes nothing is written, so a write error would never reveal that.
+/// Waits until the reader closes the pipe. Without changes nothing is written, so a write error
+/// would never reveal that.
 async fn pipe_closed(reader: Option<&pipe::Sender>) {
     match reader {
-        Some(reader) if reader.ready(Interest::ERROR).await.is_ok_and(tokio::io::Ready::is_error) => {}
+        Some(reader)
+            if reader
+                .ready(Interest::ERROR)
+                .await
+                .is_ok_and(tokio::io::Ready::is_error) => {}
         _ => std::future::pending().await,
     }
 }
@@ -219,20 +284,44 @@ async fn pipe_closed(reader: Option<&pipe::Sender>) {
 impl Printer {
     fn first(self, report: &ClusterSnapshot, out: &mut impl Write) -> anyhow::Result<()> {
         if self.as_json {
-            writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(report))?)?;
+            writeln!(
+                out,
+                "{}",
+                serde_json::to_string(&WatchLine::Snapshot(report))?
+            )?;
         } else {
-            writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?;
+            writeln!(
+                out,
+                "{}\nWatching for changes; press Ctrl-C to stop.",
+                page::render(report, self.painter.enabled)
+            )?;
         }
         Ok(())
     }
 
     /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
-    fn changed(self, changed: &[Change], observation: &TraceRound, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
-        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observation.ended_at).unwrap_or_default();
-        let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
+    fn changed(
+        self,
+        changed: &[Change],
+        observation: &TraceRound,
+        diagnosis: &Diagnosis,
+        out: &mut impl Write,
+    ) -> anyhow::Result<()> {
+        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observation.ended_at)
+            .unwrap_or_default();
+        let stamp = self
+            .painter
+            .paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {
             if self.as_json {
-                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms: millis(observation.ended_at), change })?)?;
+                writeln!(
+                    out,
+                    "{}",
+                    serde_json::to_string(&WatchLine::Change {
+                        time_ms: millis(observation.ended_at),
+                        change
+                    })?
+                )?;
             } else {
                 let tone = match (change.about, diagnosis.outcome) {
                     (Subject::Diagnosis, Outcome::Healthy) => Tone::Good,
@@ -242,8 +331,19 @@ impl Printer {
                 writeln!(out, "{stamp}  {}", self.painter.paint(tone, &change.line()))?;
             }
         }
-        if self.as_json && changed.iter().any(|change| change.about == Subject::Diagnosis) {
-            writeln!(out, "{}", serde_json::to_string(&WatchLine::Snapshot(&ClusterSnapshot::of(observation, diagnosis)))?)?;
+        if self.as_json
+            && changed
+                .iter()
+                .any(|change| change.about == Subject::Diagnosis)
+        {
+            writeln!(
+                out,
+                "{}",
+                serde_json::to_string(&WatchLine::Snapshot(&ClusterSnapshot::of(
+                    observation,
+                    diagnosis
+                )))?
+            )?;
         }
         Ok(())
     }
@@ -255,11 +355,26 @@ mod tests {
 
     #[test]
     fn zookeeper_takes_a_connect_string() {
-        for (text, expected) in [("a:1", "a:1"), ("a:1/", "a:1"), ("a:1, [::1]:2/kafka/prod/", "a:1,[::1]:2/kafka/prod")] {
+        for (text, expected) in [
+            ("a:1", "a:1"),
+            ("a:1/", "a:1"),
+            ("a:1, [::1]:2/kafka/prod/", "a:1,[::1]:2/kafka/prod"),
+        ] {
             assert_eq!(ensemble(text).unwrap().to_string(), expected);
         }
-        for text in ["", "a", "/kafka", "a:1,", "a:1//kafka", "a:1/..", "zk://a:1"] {
-            assert!(ensemble(text).unwrap_err().starts_with("write HOST:PORT"), "{text}");
+        for text in [
+            "",
+            "a",
+            "/kafka",
+            "a:1,",
+            "a:1//kafka",
+            "a:1/..",
+            "zk://a:1",
+        ] {
+            assert!(
+                ensemble(text).unwrap_err().starts_with("write HOST:PORT"),
+                "{text}"
+            );
         }
     }
 }

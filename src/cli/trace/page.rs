@@ -8,7 +8,8 @@ use crate::analyze::layers::text::leader;
 use crate::digits::{grouped, joined, span_ms};
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
-    AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, VersionRow, ZooKeeperRow,
+    AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow,
+    Responder, Role, VersionRow, ZooKeeperRow,
 };
 use crate::report::text::format::wrapped_after;
 use crate::report::text::style::Style;
@@ -20,7 +21,11 @@ const PARTITIONS_MAX: usize = 30;
 
 pub(super) fn render(snapshot: &ClusterSnapshot, colour: bool) -> String {
     let zookeeper = &snapshot.zookeeper;
-    let mut page = TracePage { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
+    let mut page = TracePage {
+        style: Style { colour },
+        painter: Painter { enabled: colour },
+        lines: Vec::new(),
+    };
     page.head(snapshot);
     if let Some(zookeeper) = zookeeper {
         page.zookeeper(snapshot, zookeeper);
@@ -30,7 +35,14 @@ pub(super) fn render(snapshot: &ClusterSnapshot, colour: bool) -> String {
     }
     page.addresses(&snapshot.addresses);
     page.controllers(&snapshot.controllers);
-    page.partitions(snapshot, if zookeeper.is_some() { "ZooKeeper" } else { "metadata log" });
+    page.partitions(
+        snapshot,
+        if zookeeper.is_some() {
+            "ZooKeeper"
+        } else {
+            "metadata log"
+        },
+    );
     page.lines.join("\n") + "\n"
 }
 
@@ -82,27 +94,55 @@ impl TracePage {
             || "active controller unknown".to_owned(),
             |quorum| {
                 let committed = count(quorum.high_watermark);
-                format!("active controller {} in epoch {}, metadata log committed to {committed}", quorum.leader, quorum.leader_epoch)
+                format!(
+                    "active controller {} in epoch {}, metadata log committed to {committed}",
+                    quorum.leader, quorum.leader_epoch
+                )
             },
         );
         self.lines.push(String::new());
-        let read = snapshot.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", count(offset)));
+        let read = snapshot
+            .controller_log_offset
+            .map_or_else(String::new, |offset| format!(", read to {}", count(offset)));
         let took = span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX));
-        self.lines.push(format!("Cluster {id}: {quorum}{read}; took {took}"));
+        self.lines
+            .push(format!("Cluster {id}: {quorum}{read}; took {took}"));
     }
 
     fn nodes(&mut self, nodes: &[NodeRow]) {
         let row = |node: &NodeRow| {
             let fenced = if node.is_broker { fenced(node) } else { "-" };
             let [offset, behind] = [node.log_end_offset, node.behind].map(count_or_unknown);
-            node_row(node, node.is_broker, vec![fenced.to_owned(), role(node.role).to_owned(), offset, behind, fetched(node)])
+            node_row(
+                node,
+                node.is_broker,
+                vec![
+                    fenced.to_owned(),
+                    role(node.role).to_owned(),
+                    offset,
+                    behind,
+                    fetched(node),
+                ],
+            )
         };
-        self.node_table(&["<fenced", "<quorum", "log offset", "behind", "fetched"], nodes.iter().map(row));
+        self.node_table(
+            &["<fenced", "<quorum", "log offset", "behind", "fetched"],
+            nodes.iter().map(row),
+        );
     }
 
     /// `state` has the columns that depend on the cluster's mode.
     fn node_table(&mut self, state: &[&'static str], rows: impl Iterator<Item = Row>) {
-        self.table("Nodes", &[&["node", "<address", "<responds", "<listed by"], state, &["partitions", "leads"]].concat(), rows);
+        self.table(
+            "Nodes",
+            &[
+                &["node", "<address", "<responds", "<listed by"],
+                state,
+                &["partitions", "leads"],
+            ]
+            .concat(),
+            rows,
+        );
     }
 
     /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
@@ -120,12 +160,30 @@ impl TracePage {
             (None, Some(_)) => "yes",
             (None, None) => "no",
         };
-        self.node_table(&["<registered"], snapshot.nodes.iter().map(|node| node_row(node, true, vec![registered(node).to_owned()])));
+        self.node_table(
+            &["<registered"],
+            snapshot
+                .nodes
+                .iter()
+                .map(|node| node_row(node, true, vec![registered(node).to_owned()])),
+        );
     }
 
     fn addresses(&mut self, rows: &[AddressRow]) {
-        let row = |row: &AddressRow| (!row.answers, vec![row.address.clone(), row.why.clone().unwrap_or_else(|| "responds".to_owned())]);
-        self.table("Addresses not advertised by any broker", &["<address", "<"], rows.iter().map(row));
+        let row = |row: &AddressRow| {
+            (
+                !row.answers,
+                vec![
+                    row.address.clone(),
+                    row.why.clone().unwrap_or_else(|| "responds".to_owned()),
+                ],
+            )
+        };
+        self.table(
+            "Addresses not advertised by any broker",
+            &["<address", "<"],
+            rows.iter().map(row),
+        );
     }
 
     fn controllers(&mut self, rows: &[ControllerRow]) {
@@ -134,22 +192,40 @@ impl TracePage {
             (Some(false), _) => "responds, not active".to_owned(),
             (None, why) => why.clone().unwrap_or_else(|| "unknown".to_owned()),
         };
-        let rows = rows.iter().map(|row| (row.active.is_none(), vec![row.address.clone(), state(row)]));
-        self.table("Controller listeners (--controller)", &["<address", "<"], rows);
+        let rows = rows
+            .iter()
+            .map(|row| (row.active.is_none(), vec![row.address.clone(), state(row)]));
+        self.table(
+            "Controller listeners (--controller)",
+            &["<address", "<"],
+            rows,
+        );
     }
 
     fn partitions(&mut self, snapshot: &ClusterSnapshot, store: &str) {
         let mut rows = Vec::new();
-        let limit = if snapshot.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
+        let limit = if snapshot.topic.is_some() {
+            usize::MAX
+        } else {
+            PARTITIONS_MAX
+        };
         for partition in snapshot.partitions.iter().take(limit) {
             let newer = partition.logged.as_ref().filter(|logged| logged.is_newer);
             rows.extend(newer.map(|logged| (true, logged_cells(partition, logged, store))));
             for (at, version) in partition.versions.iter().enumerate() {
-                rows.push((partition.is_marked, partition_cells(partition, version, at == 0)));
+                rows.push((
+                    partition.is_marked,
+                    partition_cells(partition, version, at == 0),
+                ));
             }
         }
         let seen = count(snapshot.partitions_seen);
-        let topics = count(snapshot.topics) + if snapshot.topics == 1 { " topic" } else { " topics" };
+        let topics = count(snapshot.topics)
+            + if snapshot.topics == 1 {
+                " topic"
+            } else {
+                " topics"
+            };
         let notable = count(snapshot.partitions_notable);
         let title = format!("Partitions: {seen} in {topics}, {notable} unhealthy or inconsistent");
         if snapshot.partitions.is_empty() {
@@ -157,18 +233,37 @@ impl TracePage {
             self.lines.push(title);
             return;
         }
-        self.table(&title, &["<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"], rows);
+        self.table(
+            &title,
+            &[
+                "<partition",
+                "<reported by",
+                "leader",
+                "epoch",
+                "<replicas",
+                "<ISR",
+                "<ELR",
+                "<offline",
+                "<serves",
+            ],
+            rows,
+        );
         self.topic_ids(snapshot);
-        let omitted = snapshot.partitions_left_out + snapshot.partitions.len().saturating_sub(limit);
+        let omitted =
+            snapshot.partitions_left_out + snapshot.partitions.len().saturating_sub(limit);
         if omitted > 0 {
             self.lines.push(format!("  and {} more", count(omitted)));
         }
     }
 
-    /// Lists the IDs of the selected topic and which nodes report each. Without `--topic`, only mismatches matter, and findings name those.
+    /// Lists the IDs of the selected topic and which nodes report each. Without `--topic`, only
+    /// mismatches matter, and findings name those.
     fn topic_ids(&mut self, snapshot: &ClusterSnapshot) {
         let Some(topic) = &snapshot.topic else { return };
-        let versions = snapshot.partitions.iter().flat_map(|partition| &partition.versions);
+        let versions = snapshot
+            .partitions
+            .iter()
+            .flat_map(|partition| &partition.versions);
         let mut ids: BTreeMap<TopicId, BTreeSet<&Responder>> = BTreeMap::new();
         for version in versions {
             if let Some(id) = version.topic_id {
@@ -176,28 +271,53 @@ impl TracePage {
             }
         }
         for (id, shown_by) in ids {
-            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, joined(shown_by, ","))));
+            self.lines.push(self.style.faint(&format!(
+                "  {topic}: topic id {}, reported by {}",
+                id.0,
+                joined(shown_by, ",")
+            )));
         }
     }
 
-    /// Its lines may exceed the page's width, because part of an address, a topic name or a list of replicas would mislead.
-    fn table(&mut self, title: &str, columns: &[&'static str], rows: impl IntoIterator<Item = Row>) {
+    /// Its lines may exceed the page's width, because part of an address, a topic name or a list of
+    /// replicas would mislead.
+    fn table(
+        &mut self,
+        title: &str,
+        columns: &[&'static str],
+        rows: impl IntoIterator<Item = Row>,
+    ) {
         let mut table = Table::new(&[&["<"], columns].concat()).within(usize::MAX);
         let mut marks = Vec::new();
         for (is_marked, cells) in rows {
-            table.row([if is_marked { "!" } else { "" }.to_owned()].into_iter().chain(cells));
+            table.row(
+                [if is_marked { "!" } else { "" }.to_owned()]
+                    .into_iter()
+                    .chain(cells),
+            );
             marks.push(is_marked);
         }
         let mut lines = table.lines(self.style).into_iter();
         let Some(header) = lines.next() else { return };
-        self.lines.extend([String::new(), self.style.heading(title), header]);
-        let painted = lines.zip(marks).map(|(line, marked)| if marked { self.painter.paint(Tone::Bad, &line) } else { line });
+        self.lines
+            .extend([String::new(), self.style.heading(title), header]);
+        let painted = lines.zip(marks).map(|(line, marked)| {
+            if marked {
+                self.painter.paint(Tone::Bad, &line)
+            } else {
+                line
+            }
+        });
         self.lines.extend(painted);
     }
 }
 
 fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bool) -> Vec<String> {
-    let name = if is_newest { format!("{}/{}", partition.topic, partition.partition) } else { String::new() };
+    let name = if is_newest {
+        format!("{}/{}", partition.topic, partition.partition)
+    } else {
+        String::new()
+    };
     let mut cells = vec![name, joined(&version.shown_by, ",")];
     if !version.known {
         cells.extend(["not".to_owned(), "found".to_owned()]);
@@ -205,12 +325,17 @@ fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bo
     }
     cells.extend([
         leader(version.leader),
-        version.leader_epoch.map_or_else(|| "unknown".to_owned(), |epoch| epoch.to_string()),
+        version
+            .leader_epoch
+            .map_or_else(|| "unknown".to_owned(), |epoch| epoch.to_string()),
         ids(&version.replicas),
         ids(&version.isr),
     ]);
     if is_newest {
-        let elr = partition.elr.as_deref().map_or_else(|| "unknown".to_owned(), ids);
+        let elr = partition
+            .elr
+            .as_deref()
+            .map_or_else(|| "unknown".to_owned(), ids);
         cells.extend([elr, ids(&version.offline), serves(partition, version)]);
     } else {
         cells.extend([String::new(), ids(&version.offline)]);
@@ -230,7 +355,11 @@ fn logged_cells(partition: &PartitionRow, logged: &LoggedRow, store: &str) -> Ve
 }
 
 fn serves(partition: &PartitionRow, version: &VersionRow) -> String {
-    match (version.leader, partition.high_watermark, &partition.refused_name) {
+    match (
+        version.leader,
+        partition.high_watermark,
+        &partition.refused_name,
+    ) {
         (None, ..) => "no".to_owned(),
         (_, Some(end), _) => format!("to offset {}", count(end)),
         (_, _, Some(code)) => format!("no: {code}"),
@@ -242,8 +371,24 @@ fn serves(partition: &PartitionRow, version: &VersionRow) -> String {
 fn node_row(node: &NodeRow, is_broker: bool, state: Vec<String>) -> Row {
     let of_broker = |cell: String| if is_broker { cell } else { "-".to_owned() };
     let address = node.address.clone().unwrap_or_else(|| "-".to_owned());
-    let first = vec![node.node.to_string(), address, of_broker(responds(node)), of_broker(listed_by(node))];
-    (node.is_marked, [first, state, vec![of_broker(count_or_unknown(node.partitions)), of_broker(count(node.leads))]].concat())
+    let first = vec![
+        node.node.to_string(),
+        address,
+        of_broker(responds(node)),
+        of_broker(listed_by(node)),
+    ];
+    (
+        node.is_marked,
+        [
+            first,
+            state,
+            vec![
+                of_broker(count_or_unknown(node.partitions)),
+                of_broker(count(node.leads)),
+            ],
+        ]
+        .concat(),
+    )
 }
 
 fn responds(node: &NodeRow) -> String {
@@ -290,7 +435,11 @@ fn role(role: Option<Role>) -> &'static str {
 }
 
 fn ids(nodes: &[BrokerId]) -> String {
-    if nodes.is_empty() { "-".to_owned() } else { joined(nodes, ",") }
+    if nodes.is_empty() {
+        "-".to_owned()
+    } else {
+        joined(nodes, ",")
+    }
 }
 
 fn count(value: impl TryInto<u64>) -> String {
@@ -299,7 +448,9 @@ fn count(value: impl TryInto<u64>) -> String {
 
 /// A negative value is unknown too.
 fn count_or_unknown(value: Option<impl TryInto<u64>>) -> String {
-    value.and_then(|value| value.try_into().ok()).map_or_else(|| "unknown".to_owned(), grouped)
+    value
+        .and_then(|value| value.try_into().ok())
+        .map_or_else(|| "unknown".to_owned(), grouped)
 }
 
 #[cfg(test)]
@@ -320,9 +471,24 @@ mod tests {
 
     #[test]
     fn zookeeper_mode_shows_registrations_instead_of_the_quorum() {
-        let observation = zookeeper::observed(Ok(Metadata::sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2])), |_| {});
-        let text = render(&ClusterSnapshot::of(&observation, &diagnose(&observation)), false);
-        let has_row = |words: &str| text.lines().any(|line| line.split_whitespace().collect::<Vec<_>>().join(" ").starts_with(words));
+        let observation = zookeeper::observed(
+            Ok(Metadata::sample()
+                .delete("/brokers/ids/3")
+                .state(30, 2, (1, 5), &[1, 2])),
+            |_| {},
+        );
+        let text = render(
+            &ClusterSnapshot::of(&observation, &diagnose(&observation)),
+            false,
+        );
+        let has_row = |words: &str| {
+            text.lines().any(|line| {
+                line.split_whitespace()
+                    .collect::<Vec<_>>()
+                    .join(" ")
+                    .starts_with(words)
+            })
+        };
         for row in [
             "Cluster prod: active controller 1 in epoch 7, ZooKeeper zk:2181/kafka",
             "! 3 b3:9092 yes all 3 no",
@@ -330,7 +496,10 @@ mod tests {
         ] {
             assert!(has_row(row), "{row}: {text}");
         }
-        assert!(!text.contains("quorum") && !text.contains("metadata log"), "{text}");
+        assert!(
+            !text.contains("quorum") && !text.contains("metadata log"),
+            "{text}"
+        );
     }
 
     #[test]
@@ -346,7 +515,10 @@ mod tests {
         });
         fixture::reject(&mut observation, 1, 2, 75);
         fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
-        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(FailureKind::Silent)))];
+        observation.controllers = vec![(
+            fixture::address(9),
+            Err(fixture::failure(FailureKind::Silent)),
+        )];
         insta::assert_snapshot!(page(&observation));
     }
 
@@ -359,7 +531,12 @@ mod tests {
 
     #[test]
     fn long_addresses_are_shown_whole_in_every_table() {
-        let long = |name: &str| crate::ids::HostPort::new(&format!("{name}.{}example.com", "kafka-brokers.".repeat(8)), 9092);
+        let long = |name: &str| {
+            crate::ids::HostPort::new(
+                &format!("{name}.{}example.com", "kafka-brokers.".repeat(8)),
+                9092,
+            )
+        };
         let mut observation = with_every_row_kind();
         observation.responses[3].address = long("lb");
         observation.controllers[0].0 = long("controller");
@@ -367,7 +544,12 @@ mod tests {
         observation.responses[2].address = long("b3");
         let text = page(&observation);
         let (_, tables) = text.split_once("\nNodes\n").unwrap();
-        assert!(["b3", "lb", "controller"].iter().all(|name| tables.contains(&long(name).to_string())), "{text}");
+        assert!(
+            ["b3", "lb", "controller"]
+                .iter()
+                .all(|name| tables.contains(&long(name).to_string())),
+            "{text}"
+        );
     }
 
     #[test]
@@ -376,7 +558,12 @@ mod tests {
         observation.scope.topic = Some("orders".into());
         fixture::edit(&mut observation, &[3], 0, |p| p.isr = fixture::ids(&[1, 2]));
         let text = page(&observation);
-        assert!(text.contains("  orders: topic id 00000000-0000-0000-0000-000000000007, reported by 1,2,3\n"), "{text}");
+        assert!(
+            text.contains(
+                "  orders: topic id 00000000-0000-0000-0000-000000000007, reported by 1,2,3\n"
+            ),
+            "{text}"
+        );
     }
 
     /// Collects all keys in a JSON value, recursively.
@@ -401,13 +588,21 @@ mod tests {
     fn every_field_of_the_json_is_documented() {
         let mut observation = with_every_row_kind();
         observation.scope.topic = Some("orders".into());
-        let snapshot = serde_json::to_value(ClusterSnapshot::of(&observation, &diagnose(&observation))).unwrap();
+        let snapshot =
+            serde_json::to_value(ClusterSnapshot::of(&observation, &diagnose(&observation)))
+                .unwrap();
         let mut names = std::collections::BTreeSet::new();
         keys(&snapshot, &mut names);
         assert!(names.len() > 50, "{names:?}");
         let page = include_str!("../../../docs/reference/trace.md");
-        let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-        assert!(missing.is_empty(), "docs/reference/trace.md does not mention {missing:?}");
+        let missing: Vec<_> = names
+            .iter()
+            .filter(|name| !page.contains(&format!("`{name}`")))
+            .collect();
+        assert!(
+            missing.is_empty(),
+            "docs/reference/trace.md does not mention {missing:?}"
+        );
     }
 
     fn with_every_row_kind() -> TraceRound {
@@ -415,7 +610,10 @@ mod tests {
         fixture::logged(&mut observation, |_| {});
         fixture::reject(&mut observation, 1, 0, 6);
         fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
-        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(FailureKind::Silent)))];
+        observation.controllers = vec![(
+            fixture::address(9),
+            Err(fixture::failure(FailureKind::Silent)),
+        )];
         observation
     }
 
@@ -430,13 +628,24 @@ mod tests {
         });
         let shown = std::sync::Arc::new(fixture::topic("many", many.collect()));
         for id in [1, 2, 3] {
-            fixture::view_of(&mut observation, id).topics.push(std::sync::Arc::clone(&shown));
+            fixture::view_of(&mut observation, id)
+                .topics
+                .push(std::sync::Arc::clone(&shown));
         }
         let text = page(&observation);
-        assert!(text.lines().count() < 60 && text.contains("  and 470 more\n"), "{text}");
-        assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
+        assert!(
+            text.lines().count() < 60 && text.contains("  and 470 more\n"),
+            "{text}"
+        );
+        assert!(
+            text.lines().all(|line| line.chars().count() <= WIDTH),
+            "{text}"
+        );
         let coloured = render(&report(&observation), true);
         let line = |start: &str| coloured.lines().find(|line| line.contains(start)).unwrap();
-        assert!(line("!  many/0 ").starts_with('\u{1b}') && !line("b1:9092").starts_with('\u{1b}'), "{coloured}");
+        assert!(
+            line("!  many/0 ").starts_with('\u{1b}') && !line("b1:9092").starts_with('\u{1b}'),
+            "{coloured}"
+        );
     }
 }

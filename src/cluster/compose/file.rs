@@ -1,6 +1,7 @@
 //! Rewrites the user's Compose model into a private one for a run. No I/O.
 //!
-//! All names are replaced, so that nothing can be mistaken for one of the user's containers, networks or volumes.
+//! All names are replaced, so that nothing can be mistaken for one of the user's containers,
+//! networks or volumes.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -9,22 +10,58 @@ use serde_json::{Map, Value, json};
 use crate::model::ComposeService;
 use crate::ordering::{CollectTree, Tree};
 
-/// Service keys that would name a container, restart it during a step, or refer to something outside the project.
-const DROPPED: [&str; 11] =
-    ["container_name", "restart", "deploy", "scale", "build", "develop", "profiles", "links", "external_links", "volumes_from", "extends"];
+/// Service keys that would name a container, restart it during a step, or refer to something
+/// outside the project.
+const DROPPED: [&str; 11] = [
+    "container_name",
+    "restart",
+    "deploy",
+    "scale",
+    "build",
+    "develop",
+    "profiles",
+    "links",
+    "external_links",
+    "volumes_from",
+    "extends",
+];
 
-pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<Value, String> {
-    let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect_tree();
+pub(super) fn private_model(
+    model: &Value,
+    spec: &ComposeService,
+    labels: &HashMap<String, String>,
+) -> Result<Value, String> {
+    let names: BTreeSet<&str> = spec
+        .with
+        .iter()
+        .chain([&spec.service])
+        .map(String::as_str)
+        .collect_tree();
     let mut services = Map::new();
     let mut volumes = Map::new();
     for &name in &names {
         let Some(mut service) = model["services"][name].as_object().cloned() else {
-            let known = Vec::from_iter(model["services"].as_object().into_iter().flat_map(Map::keys).map(String::as_str));
-            return Err(format!("{} has no service `{name}`; it has: {}", spec.file, known.join(", ")));
+            let known = Vec::from_iter(
+                model["services"]
+                    .as_object()
+                    .into_iter()
+                    .flat_map(Map::keys)
+                    .map(String::as_str),
+            );
+            return Err(format!(
+                "{} has no service `{name}`; it has: {}",
+                spec.file,
+                known.join(", ")
+            ));
         };
         // The name under which `compose build` stores the image.
-        service.entry("image").or_insert_with(|| format!("{}-{name}", model["name"].as_str().unwrap_or_default()).into());
-        let limits = service.get("deploy").and_then(|deploy| deploy.get("resources")).cloned();
+        service.entry("image").or_insert_with(|| {
+            format!("{}-{name}", model["name"].as_str().unwrap_or_default()).into()
+        });
+        let limits = service
+            .get("deploy")
+            .and_then(|deploy| deploy.get("resources"))
+            .cloned();
         service.retain(|key, _| !DROPPED.contains(&key.as_str()));
         service.extend(limits.map(|limits| ("deploy".to_owned(), json!({ "resources": limits }))));
         service.insert("pull_policy".to_owned(), "never".into());
@@ -33,16 +70,36 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
         }
         match service.get("network_mode").and_then(Value::as_str) {
             Some("host") => {}
-            Some(mode) => return Err(format!("the service `{name}` has `network_mode: {mode}`; remove it, or use `host`")),
+            Some(mode) => {
+                return Err(format!(
+                    "the service `{name}` has `network_mode: {mode}`; remove it, or use `host`"
+                ));
+            }
             None => {
-                let networks = service.get("networks").and_then(Value::as_object).into_iter().flat_map(Map::values);
-                let aliases = networks.filter_map(|network| network["aliases"].as_array()).flatten().filter_map(Value::as_str);
+                let networks = service
+                    .get("networks")
+                    .and_then(Value::as_object)
+                    .into_iter()
+                    .flat_map(Map::values);
+                let aliases = networks
+                    .filter_map(|network| network["aliases"].as_array())
+                    .flatten()
+                    .filter_map(Value::as_str);
                 let aliases = BTreeSet::of(aliases.chain(other_host_names(model, name, &names)));
-                service.insert("networks".to_owned(), json!({ "default": { "aliases": aliases } }));
+                service.insert(
+                    "networks".to_owned(),
+                    json!({ "default": { "aliases": aliases } }),
+                );
             }
         }
-        let mounts = service.get("volumes").and_then(Value::as_array).into_iter().flatten();
-        let named = mounts.filter(|mount| mount["type"] == "volume").filter_map(|mount| mount["source"].as_str());
+        let mounts = service
+            .get("volumes")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        let named = mounts
+            .filter(|mount| mount["type"] == "volume")
+            .filter_map(|mount| mount["source"].as_str());
         volumes.extend(named.map(|volume| (volume.to_owned(), json!({ "labels": labels }))));
         let own = service.entry("labels").or_insert_with(|| json!({}));
         for (label, value) in labels {
@@ -50,18 +107,37 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
         }
         services.insert(name.to_owned(), service.into());
     }
-    let mut private_model = json!({ "services": services, "volumes": volumes, "networks": { "default": { "labels": labels } } });
-    for kept in ["configs", "secrets"].into_iter().filter(|key| model[key].is_object()) {
+    let mut private_model = json!(
+        {
+            "services": services,
+            "volumes": volumes,
+            "networks": { "default": { "labels": labels } }
+        }
+    );
+    for kept in ["configs", "secrets"]
+        .into_iter()
+        .filter(|key| model[key].is_object())
+    {
         private_model[kept] = model[kept].clone();
     }
     Ok(private_model)
 }
 
 /// A service's container name and the names that `links` give it are host names too.
-fn other_host_names<'a>(model: &'a Value, name: &'a str, kept: &'a BTreeSet<&str>) -> impl Iterator<Item = &'a str> {
-    let links = kept.iter().filter_map(|other| model["services"][other]["links"].as_array()).flatten();
+fn other_host_names<'a>(
+    model: &'a Value,
+    name: &'a str,
+    kept: &'a BTreeSet<&str>,
+) -> impl Iterator<Item = &'a str> {
+    let links = kept
+        .iter()
+        .filter_map(|other| model["services"][other]["links"].as_array())
+        .flatten();
     let linked = links.filter_map(move |link| link.as_str()?.strip_prefix(name)?.strip_prefix(':'));
-    model["services"][name]["container_name"].as_str().into_iter().chain(linked)
+    model["services"][name]["container_name"]
+        .as_str()
+        .into_iter()
+        .chain(linked)
 }
 
 pub(super) fn services(model: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -71,20 +147,34 @@ pub(super) fn services(model: &Value) -> impl Iterator<Item = (&String, &Value)>
 /// The services that the kept ones depend on, and that are neither kept nor the broker.
 pub(super) fn left_out<'a>(model: &'a Value, spec: &ComposeService) -> BTreeSet<&'a String> {
     let is_kept = |name: &String| *name == spec.service || spec.with.contains(name);
-    let needed = services(model).filter(|(name, _)| is_kept(name)).filter_map(|(_, service)| service["depends_on"].as_object());
-    needed.flat_map(Map::keys).filter(|name| !is_kept(name) && **name != spec.kafka_host).collect_tree()
+    let needed = services(model)
+        .filter(|(name, _)| is_kept(name))
+        .filter_map(|(_, service)| service["depends_on"].as_object());
+    needed
+        .flat_map(Map::keys)
+        .filter(|name| !is_kept(name) && **name != spec.kafka_host)
+        .collect_tree()
 }
 
 /// Whether another service waits for this one to exit, as for a migration.
 pub(super) fn is_one_off(model: &Value, name: &str) -> bool {
-    services(model).any(|(_, service)| service["depends_on"][name]["condition"] == "service_completed_successfully")
+    services(model).any(|(_, service)| {
+        service["depends_on"][name]["condition"] == "service_completed_successfully"
+    })
 }
 
-/// Gives the other services the bootstrap servers: in a variable, for the placeholder, and in place of each `KAFKA_HOST:PORT`.
+/// Gives the other services the bootstrap servers: in a variable, for the placeholder, and in place
+/// of each `KAFKA_HOST:PORT`.
 pub(super) fn connect_to_kafka(model: &mut Value, spec: &ComposeService, servers: &[String]) {
     let fill = |text: &str| {
-        let text = text.replace("{bootstrap}", &servers.join(",")).replace("{prefix}", "");
-        if spec.with.contains(&spec.kafka_host) { text } else { with_address(&text, &spec.kafka_host, &servers[0]) }
+        let text = text
+            .replace("{bootstrap}", &servers.join(","))
+            .replace("{prefix}", "");
+        if spec.with.contains(&spec.kafka_host) {
+            text
+        } else {
+            with_address(&text, &spec.kafka_host, &servers[0])
+        }
     };
     for name in &spec.with {
         let service = &mut model["services"][name];
@@ -97,7 +187,11 @@ pub(super) fn connect_to_kafka(model: &mut Value, spec: &ComposeService, servers
             }
         }
     }
-    let configs = model.get_mut("configs").and_then(Value::as_object_mut).into_iter().flat_map(Map::values_mut);
+    let configs = model
+        .get_mut("configs")
+        .and_then(Value::as_object_mut)
+        .into_iter()
+        .flat_map(Map::values_mut);
     for content in configs.filter_map(|config| config.get_mut("content")) {
         change_strings(content, &fill);
     }
@@ -120,7 +214,8 @@ pub(super) fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> String)
     }
 }
 
-/// Replaces `host` with any port, but not in another host name, or as a user with a password or an image with a version.
+/// Replaces `host` with any port, but not in another host name, or as a user with a password or an
+/// image with a version.
 fn with_address(text: &str, host: &str, address: &str) -> String {
     let mut replaced = String::new();
     let mut copied = 0;
@@ -128,7 +223,10 @@ fn with_address(text: &str, host: &str, address: &str) -> String {
         let port = &text[start + found.len()..];
         let after = port.trim_start_matches(|next: char| next.is_ascii_digit());
         let joins = |next: char| next.is_alphanumeric() || "._-".contains(next);
-        if after.len() < port.len() && !text[..start].ends_with(joins) && !after.starts_with(|next| joins(next) || next == '@') {
+        if after.len() < port.len()
+            && !text[..start].ends_with(joins)
+            && !after.starts_with(|next| joins(next) || next == '@')
+        {
             replaced.extend([&text[copied..start], address]);
             copied = text.len() - after.len();
         }
@@ -156,7 +254,11 @@ mod tests {
             "name": "shop",
             "services": {
                 "kafka": { "image": "apache/kafka" },
-                "db": { "image": "postgres", "container_name": "pg", "volumes": [{ "type": "volume", "source": "data", "target": "/data" }] },
+                "db": {
+                    "image": "postgres",
+                    "container_name": "pg",
+                    "volumes": [{ "type": "volume", "source": "data", "target": "/data" }]
+                },
                 "billing": {
                     "build": { "context": "." },
                     "restart": "always",
@@ -195,7 +297,10 @@ mod tests {
             "networks": { "default": { "labels": own } },
             "volumes": { "data": { "labels": own } },
         });
-        assert_eq!(private_model(&model(), &spec("billing", &["db"]), &labels), Ok(expected));
+        assert_eq!(
+            private_model(&model(), &spec("billing", &["db"]), &labels),
+            Ok(expected)
+        );
     }
 
     #[test]
@@ -204,24 +309,42 @@ mod tests {
             "services": {
                 "app": { "command": ["kafka:9092"] },
                 "registry": {
-                    "environment": { "A": "PLAINTEXT://kafka:29092,kafka:9", "B": "{bootstrap} {prefix}t", "C": null },
+                    "environment": {
+                        "A": "PLAINTEXT://kafka:29092,kafka:9",
+                        "B": "{bootstrap} {prefix}t",
+                        "C": null
+                    },
                     "command": ["my-kafka:9092", "pg://kafka:123@db", "kafka:4.3.0", "kafka:"],
                 },
             },
             "configs": { "c": { "content": "servers=kafka:9092" } },
         });
         let mut expected = model.clone();
-        expected["services"]["registry"]["environment"] =
-            json!({ "A": "PLAINTEXT://h:1,h:1", "B": "h:1,h:2 t", "C": null, "KAFKA_BOOTSTRAP_SERVERS": "h:1,h:2" });
+        expected["services"]["registry"]["environment"] = json!(
+            {
+                "A": "PLAINTEXT://h:1,h:1",
+                "B": "h:1,h:2 t",
+                "C": null,
+                "KAFKA_BOOTSTRAP_SERVERS": "h:1,h:2"
+            }
+        );
         expected["configs"]["c"]["content"] = "servers=h:1".into();
-        connect_to_kafka(&mut model, &spec("app", &["registry"]), &["h:1", "h:2"].map(str::to_owned));
+        connect_to_kafka(
+            &mut model,
+            &spec("app", &["registry"]),
+            &["h:1", "h:2"].map(str::to_owned),
+        );
         assert_eq!(model, expected);
     }
 
     #[test]
     fn a_service_that_cannot_be_isolated_is_rejected() {
-        let error = |service| private_model(&model(), &spec(service, &[]), &HashMap::new()).unwrap_err();
-        assert_eq!(error("biling"), "compose.yaml has no service `biling`; it has: billing, db, kafka, sidecar");
+        let error =
+            |service| private_model(&model(), &spec(service, &[]), &HashMap::new()).unwrap_err();
+        assert_eq!(
+            error("biling"),
+            "compose.yaml has no service `biling`; it has: billing, db, kafka, sidecar"
+        );
         assert!(error("sidecar").contains("`network_mode: service:billing`"));
     }
 }

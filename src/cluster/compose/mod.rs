@@ -1,7 +1,8 @@
 //! Runs a service of the user's Compose file as an application, in a project of its own.
 //!
-//! Compose creates the network, the volumes, the other services and one container that never starts. Each instance is a copy of that
-//! container with the instance's bootstrap servers. Everything carries the project's name as its run label, so the janitor removes it too.
+//! Compose creates the network, the volumes, the other services and one container that never
+//! starts. Each instance is a copy of that container with the instance's bootstrap servers.
+//! Everything carries the project's name as its run label, so the janitor removes it too.
 
 mod definition;
 mod file;
@@ -15,7 +16,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bollard::models::{
-    ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HostConfig, NetworkCreateRequest, NetworkingConfig,
+    ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HostConfig,
+    NetworkCreateRequest, NetworkingConfig,
 };
 use bollard::query_parameters::InspectNetworkOptions;
 
@@ -37,8 +39,10 @@ use crate::ordering::Tree;
 /// A dead address, the first one, and two to move to.
 const NAMED_ADDRESSES: usize = 4;
 
-/// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
-pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
+/// Starts the proxy through which the other services reach Kafka, on the gateway of their network
+/// or on loopback.
+pub(crate) type StartProxy<'a> =
+    &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
 
 #[derive(derive_more::Debug)]
 // The template holds the service's environment.
@@ -68,7 +72,8 @@ impl Project {
         format!("chaos-{run}-app{index}")
     }
 
-    /// Starts the other services and waits until they are ready. With `listens`, the broker's host name resolves to the proxy.
+    /// Starts the other services and waits until they are ready. With `listens`, the broker's host
+    /// name resolves to the proxy.
     pub(crate) async fn create(
         host: GuestHost,
         run: &RunId,
@@ -78,59 +83,126 @@ impl Project {
     ) -> Result<Self, String> {
         let daemon = host.daemon();
         let name = run.network_name();
-        let Definition { compose, original, mut private, inline_files, .. } = definition;
+        let Definition {
+            compose,
+            original,
+            mut private,
+            inline_files,
+            ..
+        } = definition;
         let cleanup = CleanupGuard(LastResort::armed(daemon.address(), run));
-        compose.apply(&name, &private, &["up", "--no-start"]).await?;
+        compose
+            .apply(&name, &private, &["up", "--no-start"])
+            .await?;
         let has_network = |service: &serde_json::Value| service["network_mode"].is_null();
         let subnet = if file::services(&private).any(|(_, service)| has_network(service)) {
             Some(subnet_of(daemon, &format!("{name}_default")).await?)
         } else {
             None
         };
-        let no_proxy = |error| format!("cannot give the other services a bootstrap server: {error}");
-        let proxy = (!spec.with.is_empty()).then(|| start_proxy(subnet)).transpose().map_err(no_proxy)?;
+        let no_proxy =
+            |error| format!("cannot give the other services a bootstrap server: {error}");
+        let proxy = (!spec.with.is_empty())
+            .then(|| start_proxy(subnet))
+            .transpose()
+            .map_err(no_proxy)?;
         if let Some((proxy, access)) = &proxy {
-            let servers = Vec::from_iter(proxy.bootstrap(None).map_err(no_proxy)?.iter().map(ToString::to_string));
+            let servers = Vec::from_iter(
+                proxy
+                    .bootstrap(None)
+                    .map_err(no_proxy)?
+                    .iter()
+                    .map(ToString::to_string),
+            );
             file::connect_to_kafka(&mut private, spec, &servers);
             services::give_access(&mut private, spec, &**access);
-            // Compose would replace their containers by itself, but the new ones would not own their anonymous volumes.
-            for command in [&["rm", "--force", "--volumes", "--"][..], &["up", "--detach", "--"]] {
-                let command = Vec::from_iter(command.iter().copied().chain(spec.with.iter().map(String::as_str)));
+            // Compose would replace their containers by itself, but the new ones would not own
+            // their anonymous volumes.
+            for command in [
+                &["rm", "--force", "--volumes", "--"][..],
+                &["up", "--detach", "--"],
+            ] {
+                let command = Vec::from_iter(
+                    command
+                        .iter()
+                        .copied()
+                        .chain(spec.with.iter().map(String::as_str)),
+                );
                 compose.apply(&name, &private, &command).await?;
             }
         }
         for other in &spec.with {
-            let ready = tokio::time::timeout(COMMAND_TIMEOUT, until_ready(daemon, run, other, file::is_one_off(&original, other))).await;
-            ready.map_err(|_| format!("the service `{other}` is not ready after {} s", COMMAND_TIMEOUT.as_secs()))??;
+            let ready = tokio::time::timeout(
+                COMMAND_TIMEOUT,
+                until_ready(daemon, run, other, file::is_one_off(&original, other)),
+            )
+            .await;
+            ready.map_err(|_| {
+                format!(
+                    "the service `{other}` is not ready after {} s",
+                    COMMAND_TIMEOUT.as_secs()
+                )
+            })??;
         }
         let mut template = template(inspect(daemon, run, &spec.service).await?, &spec.service)?;
         let subnet = subnet.filter(|_| has_network(&private["services"][&spec.service]));
         let address = subnet.map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway);
-        let hosts = template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
+        let hosts = template
+            .host_config
+            .get_or_insert_default()
+            .extra_hosts
+            .get_or_insert_default();
         if listens {
             hosts.push(format!("{}:{address}", spec.kafka_host));
         }
-        let services = spec.with.iter().filter(|other| !file::is_one_off(&original, other)).cloned().collect();
-        Ok(Self { host, template, inline_files, subnet, names: None, run: run.clone(), services, _cleanup: cleanup, proxy })
+        let services = spec
+            .with
+            .iter()
+            .filter(|other| !file::is_one_off(&original, other))
+            .cloned()
+            .collect();
+        Ok(Self {
+            host,
+            template,
+            inline_files,
+            subnet,
+            names: None,
+            run: run.clone(),
+            services,
+            _cleanup: cleanup,
+            proxy,
+        })
     }
 
-    /// Gives the service a name server. Its containers reach this machine only at gateways, so each address takes an empty network.
+    /// Gives the service a name server. Its containers reach this machine only at gateways, so each
+    /// address takes an empty network.
     pub(crate) async fn serve_names(&mut self) -> Result<(), String> {
         let server = if let Some(subnet) = self.subnet {
             let daemon = self.host.daemon();
             let mut addresses = Vec::new();
-            for name in (0..NAMED_ADDRESSES).map(|number| format!("{}-address-{number}", self.run.network_name())) {
+            for name in (0..NAMED_ADDRESSES)
+                .map(|number| format!("{}-address-{number}", self.run.network_name()))
+            {
                 let labels = Some(labels::of_run(&self.run, &Owner::current()));
-                let created = daemon.client().create_network(NetworkCreateRequest { name: name.clone(), labels, ..Default::default() });
-                created.await.map_err(|error| format!("cannot create the network {name}: {error}"))?;
+                let created = daemon.client().create_network(NetworkCreateRequest {
+                    name: name.clone(),
+                    labels,
+                    ..Default::default()
+                });
+                created
+                    .await
+                    .map_err(|error| format!("cannot create the network {name}: {error}"))?;
                 addresses.push(subnet_of(daemon, &name).await?.gateway);
             }
             NameServer::bind(subnet.gateway, DNS_PORT, addresses)
         } else {
             NameServer::on_loopback(DNS_PORT)
         };
-        let server = self.names.insert(Arc::new(server.map_err(|error| error.to_string())?));
-        self.template.host_config.get_or_insert_default().dns = Some(vec![server.address.ip().to_string()]);
+        let server = self
+            .names
+            .insert(Arc::new(server.map_err(|error| error.to_string())?));
+        self.template.host_config.get_or_insert_default().dns =
+            Some(vec![server.address.ip().to_string()]);
         Ok(())
     }
 
@@ -148,15 +220,27 @@ impl Project {
 
     /// A variable of the service's environment.
     pub(crate) fn variable(&self, name: &str) -> Option<&str> {
-        self.template.env.iter().flatten().find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
+        self.template
+            .env
+            .iter()
+            .flatten()
+            .find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
     }
 
     pub(crate) fn secrets(&self) -> Vec<String> {
-        let inline = self.inline_files.iter().filter(|file| file.is_secret && !file.content.is_empty()).map(|file| file.content.clone());
-        services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref()).into_iter().chain(inline).collect()
+        let inline = self
+            .inline_files
+            .iter()
+            .filter(|file| file.is_secret && !file.content.is_empty())
+            .map(|file| file.content.clone());
+        services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref())
+            .into_iter()
+            .chain(inline)
+            .collect()
     }
 
-    /// The request's environment overrides the service's. `command` replaces its entry point, and `fill` replaces the placeholders.
+    /// The request's environment overrides the service's. `command` replaces its entry point, and
+    /// `fill` replaces the placeholders.
     pub(crate) async fn start(
         &self,
         request: &GuestRequest,
@@ -173,39 +257,105 @@ impl Project {
             }
         }
         let name = |variable: &str| variable.split('=').next().unwrap_or_default().to_owned();
-        let variables = body.env.iter().flatten().chain(&request.environment).map(|variable| (name(variable), variable.clone()));
+        let variables = body
+            .env
+            .iter()
+            .flatten()
+            .chain(&request.environment)
+            .map(|variable| (name(variable), variable.clone()));
         body.env = Some(BTreeMap::of(variables).into_values().collect());
         if !command.is_empty() {
             body.entrypoint = Some(command.to_vec());
             body.cmd = None;
         }
-        body.labels.get_or_insert_default().extend(guest.labels.clone().unwrap_or_default());
+        body.labels
+            .get_or_insert_default()
+            .extend(guest.labels.clone().unwrap_or_default());
         let own = guest.host_config.clone().unwrap_or_default();
-        let host_config =
-            HostConfig { auto_remove: own.auto_remove, log_config: own.log_config, ..body.host_config.take().unwrap_or_default() };
-        let ContainerCreateBody { attach_stdin, attach_stdout, attach_stderr, open_stdin, stdin_once, .. } = guest;
-        let body = ContainerCreateBody { attach_stdin, attach_stdout, attach_stderr, open_stdin, stdin_once, tty: Some(false), ..body };
-        let files = (!self.inline_files.is_empty()).then(|| inline::archive(&self.inline_files, fill)).transpose();
-        let files = files.map_err(|error| engine_error("pack the service's configs and secrets")(error.into()))?;
-        self.host.create(request, ContainerCreateBody { host_config: Some(host_config), ..body }, files).await
+        let host_config = HostConfig {
+            auto_remove: own.auto_remove,
+            log_config: own.log_config,
+            ..body.host_config.take().unwrap_or_default()
+        };
+        let ContainerCreateBody {
+            attach_stdin,
+            attach_stdout,
+            attach_stderr,
+            open_stdin,
+            stdin_once,
+            ..
+        } = guest;
+        let body = ContainerCreateBody {
+            attach_stdin,
+            attach_stdout,
+            attach_stderr,
+            open_stdin,
+            stdin_once,
+            tty: Some(false),
+            ..body
+        };
+        let files = (!self.inline_files.is_empty())
+            .then(|| inline::archive(&self.inline_files, fill))
+            .transpose();
+        let files = files.map_err(|error| {
+            engine_error("pack the service's configs and secrets")(error.into())
+        })?;
+        self.host
+            .create(
+                request,
+                ContainerCreateBody {
+                    host_config: Some(host_config),
+                    ..body
+                },
+                files,
+            )
+            .await
     }
 }
 
 async fn subnet_of(daemon: &Daemon, network: &str) -> Result<AppSubnet, String> {
-    let found = daemon.client().inspect_network(network, None::<InspectNetworkOptions>).await;
-    let configs = found.map_err(|error| format!("cannot inspect the network {network}: {error}"))?.ipam.and_then(|ipam| ipam.config);
-    let subnet = configs.iter().flatten().find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
+    let found = daemon
+        .client()
+        .inspect_network(network, None::<InspectNetworkOptions>)
+        .await;
+    let configs = found
+        .map_err(|error| format!("cannot inspect the network {network}: {error}"))?
+        .ipam
+        .and_then(|ipam| ipam.config);
+    let subnet = configs
+        .iter()
+        .flatten()
+        .find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
     subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
 }
 
 /// The request that creates a container like this one.
 fn template(found: ContainerInspectResponse, service: &str) -> Result<ContainerCreateBody, String> {
     let id = found.id.unwrap_or_default();
-    let config = serde_json::to_value(found.config).and_then(serde_json::from_value::<ContainerCreateBody>);
-    let mut body = config.map_err(|error| format!("cannot copy the container of `{service}`: {error}"))?;
+    let config =
+        serde_json::to_value(found.config).and_then(serde_json::from_value::<ContainerCreateBody>);
+    let mut body =
+        config.map_err(|error| format!("cannot copy the container of `{service}`: {error}"))?;
     body.hostname.take_if(|name| id.starts_with(name.as_str()));
-    let networks = found.network_settings.and_then(|settings| settings.networks).unwrap_or_default().into_iter();
-    let endpoint = |(name, of): (String, EndpointSettings)| (name, EndpointSettings { aliases: of.aliases, ..EndpointSettings::default() });
-    body.networking_config = Some(NetworkingConfig { endpoints_config: Some(HashMap::from_iter(networks.map(endpoint))) });
-    Ok(ContainerCreateBody { host_config: found.host_config, ..body })
+    let networks = found
+        .network_settings
+        .and_then(|settings| settings.networks)
+        .unwrap_or_default()
+        .into_iter();
+    let endpoint = |(name, of): (String, EndpointSettings)| {
+        (
+            name,
+            EndpointSettings {
+                aliases: of.aliases,
+                ..EndpointSettings::default()
+            },
+        )
+    };
+    body.networking_config = Some(NetworkingConfig {
+        endpoints_config: Some(HashMap::from_iter(networks.map(endpoint))),
+    });
+    Ok(ContainerCreateBody {
+        host_config: found.host_config,
+        ..body
+    })
 }

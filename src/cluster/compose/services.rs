@@ -39,12 +39,15 @@ fn variable(service: &Value, name: &str) -> Option<String> {
 impl Definition {
     /// From the first of these services that has it.
     pub(crate) fn variable_of_any(&self, services: &[String], name: &str) -> Option<String> {
-        services.iter().find_map(|service| variable(&self.private["services"][service], name))
+        services
+            .iter()
+            .find_map(|service| variable(&self.private["services"][service], name))
     }
 }
 
 pub(super) fn give_access(model: &mut Value, spec: &ComposeService, access: &dyn ServiceAccess) {
-    let with_paths = |value: &mut Value| change_strings(value, &|text| access.with_paths(text.to_owned()));
+    let with_paths =
+        |value: &mut Value| change_strings(value, &|text| access.with_paths(text.to_owned()));
     if let Some(item) = model.get_mut("configs") {
         with_paths(item);
     }
@@ -55,32 +58,72 @@ pub(super) fn give_access(model: &mut Value, spec: &ComposeService, access: &dyn
             service["environment"][name] = value.replace('$', "$$").into();
         }
         if let Some(directory) = access.shared_directory().map(Path::to_string_lossy) {
-            let mount = json!({ "type": "bind", "source": directory, "target": directory, "read_only": true });
-            service["volumes"] = service["volumes"].as_array().into_iter().flatten().cloned().chain([mount]).collect();
+            let mount = json!(
+                { "type": "bind", "source": directory, "target": directory, "read_only": true }
+            );
+            service["volumes"] = service["volumes"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .cloned()
+                .chain([mount])
+                .collect();
         }
     }
 }
 
 /// The container that Compose has created for a service.
-pub(super) async fn inspect(daemon: &Daemon, run: &RunId, service: &str) -> Result<ContainerInspectResponse, String> {
-    let all = inventory::of_run(daemon, run.as_str()).await.map_err(|error| error.to_string())?.containers;
-    let own = all.iter().find(|container| container.labels.get(SERVICE_LABEL).is_some_and(|name| name == service));
-    let id = &own.ok_or_else(|| format!("Compose created no container for `{service}`"))?.id;
-    daemon.client().inspect_container(id, None::<InspectContainerOptions>).await.map_err(|error| error.to_string())
+pub(super) async fn inspect(
+    daemon: &Daemon,
+    run: &RunId,
+    service: &str,
+) -> Result<ContainerInspectResponse, String> {
+    let all = inventory::of_run(daemon, run.as_str())
+        .await
+        .map_err(|error| error.to_string())?
+        .containers;
+    let own = all.iter().find(|container| {
+        container
+            .labels
+            .get(SERVICE_LABEL)
+            .is_some_and(|name| name == service)
+    });
+    let id = &own
+        .ok_or_else(|| format!("Compose created no container for `{service}`"))?
+        .id;
+    daemon
+        .client()
+        .inspect_container(id, None::<InspectContainerOptions>)
+        .await
+        .map_err(|error| error.to_string())
 }
 
-/// Waits until a service has exited with 0, or else runs and is healthy. `compose up --wait` would fail at any exit.
-pub(super) async fn until_ready(daemon: &Daemon, run: &RunId, service: &str, is_one_off: bool) -> Result<(), String> {
+/// Waits until a service has exited with 0, or else runs and is healthy. `compose up --wait` would
+/// fail at any exit.
+pub(super) async fn until_ready(
+    daemon: &Daemon,
+    run: &RunId,
+    service: &str,
+    is_one_off: bool,
+) -> Result<(), String> {
     loop {
         let container = inspect(daemon, run, service).await?;
         let state = container.state.clone().unwrap_or_default();
-        match (state.running == Some(true), state.health.and_then(|health| health.status)) {
+        match (
+            state.running == Some(true),
+            state.health.and_then(|health| health.status),
+        ) {
             (false, _) if state.exit_code == Some(0) => return Ok(()),
             (false, _) => return Err(describe_exit(daemon, service, container).await),
             (true, Some(HealthStatusEnum::UNHEALTHY)) if !is_one_off => {
-                return Err(format!("the service `{service}` is unhealthy; `docker compose up {service}` may show why"));
+                return Err(format!(
+                    "the service `{service}` is unhealthy; `docker compose up {service}` may show \
+                     why"
+                ));
             }
-            (true, health) if !is_one_off && health != Some(HealthStatusEnum::STARTING) => return Ok(()),
+            (true, health) if !is_one_off && health != Some(HealthStatusEnum::STARTING) => {
+                return Ok(());
+            }
             (true, _) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
@@ -90,25 +133,66 @@ pub(super) async fn until_ready(daemon: &Daemon, run: &RunId, service: &str, is_
 pub(super) async fn exit_of(daemon: &Daemon, run: &RunId, service: &str) -> Option<String> {
     let found = tokio::time::timeout(INSPECT_TIMEOUT, inspect(daemon, run, service)).await;
     match found.unwrap_or_else(|_| Err("the container engine did not respond".to_owned())) {
-        Ok(container) if container.state.as_ref().is_some_and(|state| state.running == Some(true)) => None,
+        Ok(container)
+            if container
+                .state
+                .as_ref()
+                .is_some_and(|state| state.running == Some(true)) =>
+        {
+            None
+        }
         Ok(container) => Some(describe_exit(daemon, service, container).await),
-        Err(why) => Some(format!("it is unknown whether the service `{service}` still ran: {why}")),
+        Err(why) => Some(format!(
+            "it is unknown whether the service `{service}` still ran: {why}"
+        )),
     }
 }
 
-async fn describe_exit(daemon: &Daemon, service: &str, container: ContainerInspectResponse) -> String {
-    let code = container.state.and_then(|state| state.exit_code).unwrap_or(-1);
-    let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail("5").build();
-    let log = daemon.client().logs(&container.id.unwrap_or_default(), Some(options)).map_ok(|chunk| chunk.to_string());
-    let log = tokio::time::timeout(INSPECT_TIMEOUT, log.try_collect::<String>()).await.ok().and_then(Result::ok).unwrap_or_default();
+async fn describe_exit(
+    daemon: &Daemon,
+    service: &str,
+    container: ContainerInspectResponse,
+) -> String {
+    let code = container
+        .state
+        .and_then(|state| state.exit_code)
+        .unwrap_or(-1);
+    let options = LogsOptionsBuilder::new()
+        .stdout(true)
+        .stderr(true)
+        .tail("5")
+        .build();
+    let log = daemon
+        .client()
+        .logs(&container.id.unwrap_or_default(), Some(options))
+        .map_ok(|chunk| chunk.to_string());
+    let log = tokio::time::timeout(INSPECT_TIMEOUT, log.try_collect::<String>())
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .unwrap_or_default();
     let config = container.config.unwrap_or_default();
     let secrets = secrets(config.cmd.as_deref(), config.env.as_deref());
-    let last = Masker::new(secrets).mask(&log).last_line(LINE_CHARS_MAX).map(|line| format!(": {line}"));
-    format!("the service `{service}` exited with code {code}{}", last.unwrap_or_default())
+    let last = Masker::new(secrets)
+        .mask(&log)
+        .last_line(LINE_CHARS_MAX)
+        .map(|line| format!(": {line}"));
+    format!(
+        "the service `{service}` exited with code {code}{}",
+        last.unwrap_or_default()
+    )
 }
 
 /// The secrets in a container's command and environment.
 pub(super) fn secrets(command: Option<&[String]>, environment: Option<&[String]>) -> Vec<String> {
-    let variables = environment.into_iter().flatten().filter_map(|variable| variable.split_once('='));
-    secret::of_invocation(command.unwrap_or_default(), &variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree())
+    let variables = environment
+        .into_iter()
+        .flatten()
+        .filter_map(|variable| variable.split_once('='));
+    secret::of_invocation(
+        command.unwrap_or_default(),
+        &variables
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect_tree(),
+    )
 }

@@ -1,4 +1,5 @@
-//! Reuses a kept cluster: finds it by the digest of its configuration, undoes its faults and waits until it is ready.
+//! Reuses a kept cluster: finds it by the digest of its configuration, undoes its faults and waits
+//! until it is ready.
 
 use std::str::FromStr;
 
@@ -14,14 +15,20 @@ use crate::ids::BrokerId;
 use crate::model::ClusterConfig;
 
 impl DockerCluster {
-    /// Attaches to the newest unused kept cluster with the same configuration, and undoes its faults.
-    pub async fn find_kept(spec: &ClusterConfig, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
+    /// Attaches to the newest unused kept cluster with the same configuration, and undoes its
+    /// faults.
+    pub async fn find_kept(
+        spec: &ClusterConfig,
+        options: &UpOptions,
+    ) -> Result<Option<Self>, ClusterError> {
         let daemon = Daemon::connect().await?;
         let began = options.clock.now();
         let digest = labels::digest(spec, options.request_log);
         let runs = inventory::all(&daemon).await?;
-        let Some((run, objects)) =
-            runs.into_iter().filter(|(_, objects)| is_attachable(objects, spec, &digest)).max_by_key(|(_, run)| age_key(run))
+        let Some((run, objects)) = runs
+            .into_iter()
+            .filter(|(_, objects)| is_attachable(objects, spec, &digest))
+            .max_by_key(|(_, run)| age_key(run))
         else {
             return Ok(None);
         };
@@ -29,16 +36,26 @@ impl DockerCluster {
         let cluster = Self::from_objects(daemon, &run, &objects, spec.clone(), options)?;
         cluster.restore_nodes(&objects, options).await?;
         cluster.ready(options).await?;
-        (options.progress)(Progress::Ready { after: options.clock.now().since(began) });
+        (options.progress)(Progress::Ready {
+            after: options.clock.now().since(began),
+        });
         Ok(Some(cluster))
     }
 
     /// Undoes the faults of a run. Fails if the run may have added, upgraded or moved a broker.
-    pub(crate) async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
+    pub(crate) async fn restore(
+        &self,
+        spec: &ClusterConfig,
+        options: &UpOptions,
+    ) -> Result<(), ClusterError> {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
-        self.restore_nodes(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
+        self.restore_nodes(
+            &inventory::of_run(&self.daemon, self.run.as_str()).await?,
+            options,
+        )
+        .await?;
         if let Some(proxy) = self.link_proxy() {
             proxy.heal();
         }
@@ -64,8 +81,12 @@ impl DockerCluster {
         let cleanup = CleanupGuard(LastResort::armed(daemon.address(), &run));
         // The cluster was kept on purpose, so this process must not remove it.
         cleanup.0.disarm();
-        let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
-        let proxy = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::LinkProxy { source })?;
+        let nodes = objects
+            .nodes()
+            .map(|container| node_of(&run, container))
+            .collect::<Result<Vec<_>, _>>()?;
+        let proxy = LinkProxy::before(&nodes, &options.clock, options.seed)
+            .map_err(|source| ClusterError::LinkProxy { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
         Ok(Self {
@@ -85,7 +106,11 @@ impl DockerCluster {
     }
 
     /// Starts the anchors, then reconnects every node, resets its limits and resumes it.
-    async fn restore_nodes(&self, objects: &RunObjects, options: &UpOptions) -> Result<(), ClusterError> {
+    async fn restore_nodes(
+        &self,
+        objects: &RunObjects,
+        options: &UpOptions,
+    ) -> Result<(), ClusterError> {
         for anchor in objects.anchors().filter(|anchor| anchor.state != "running") {
             self.daemon.start(&anchor.name).await?;
         }
@@ -109,26 +134,52 @@ impl DockerCluster {
     }
 }
 
-/// Whether a run's objects are a complete, unused and resettable kept cluster with this configuration.
+/// Whether a run's objects are a complete, unused and resettable kept cluster with this
+/// configuration.
 fn is_attachable(objects: &RunObjects, spec: &ClusterConfig, digest: &str) -> bool {
     let is_complete = objects.nodes().count() == spec.layout.nodes().len();
-    is_complete && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
+    is_complete
+        && spec.is_reusable()
+        && objects.label(labels::SPEC) == Some(digest)
+        && janitor::fate_of(objects) == Fate::Kept
 }
 
 fn age_key(objects: &RunObjects) -> i64 {
-    objects.containers.iter().map(|container| container.created_s).max().unwrap_or_default()
+    objects
+        .containers
+        .iter()
+        .map(|container| container.created_s)
+        .max()
+        .unwrap_or_default()
 }
 
 /// Rebuilds a node from its container's labels.
 fn node_of(run: &RunId, container: &Container) -> Result<Node, ClusterError> {
-    let bad = |label| ClusterError::BadLabels { run: run.to_string(), container: container.name.clone(), label };
+    let bad = |label| ClusterError::BadLabels {
+        run: run.to_string(),
+        container: container.name.clone(),
+        label,
+    };
     let id = BrokerId(number(container, labels::NODE).ok_or_else(|| bad(labels::NODE))?);
-    let [client, controller, proxy] =
-        [labels::CLIENT_PORT, labels::CONTROLLER_PORT, labels::PROXY_PORT].map(|port| number(container, port));
+    let [client, controller, proxy] = [
+        labels::CLIENT_PORT,
+        labels::CONTROLLER_PORT,
+        labels::PROXY_PORT,
+    ]
+    .map(|port| number(container, port));
     if client.is_none() && controller.is_none() {
         return Err(bad(labels::CLIENT_PORT));
     }
-    Ok(Wiring { id, client, controller, proxy, internal: None, joins_later: false, replication_proxy: None }.node())
+    Ok(Wiring {
+        id,
+        client,
+        controller,
+        proxy,
+        internal: None,
+        joins_later: false,
+        replication_proxy: None,
+    }
+    .node())
 }
 
 fn number<N: FromStr>(container: &Container, label: &str) -> Option<N> {
@@ -145,35 +196,90 @@ mod tests {
     use crate::model::{Layout, NetworkMode};
 
     fn spec() -> ClusterConfig {
-        crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge)
+        crate::cluster::fixtures::spec(
+            Layout::Dedicated {
+                brokers: 1,
+                controllers: 1,
+            },
+            NetworkMode::Bridge,
+        )
     }
 
     fn container(own: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
         let digest = labels::digest(&spec(), false);
         let shared = [(labels::KEEP, keep), (labels::SPEC, digest.as_str())];
         let mut all = labels::of_run(&RunId::new("r1").unwrap(), owner);
-        all.extend(shared.iter().chain(own).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
-        Container { id: "c".into(), name: "chaos-r1-x".into(), state: "running".into(), status: "Up".into(), created_s: 7, labels: all }
+        all.extend(
+            shared
+                .iter()
+                .chain(own)
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
+        );
+        Container {
+            id: "c".into(),
+            name: "chaos-r1-x".into(),
+            state: "running".into(),
+            status: "Up".into(),
+            created_s: 7,
+            labels: all,
+        }
     }
 
     fn kept_by(keep: &str, owner: &Owner) -> RunObjects {
-        let broker = container(&[(labels::NODE, "1"), (labels::CLIENT_PORT, "20001")], keep, owner);
-        let controller = container(&[(labels::NODE, "2"), (labels::CONTROLLER_PORT, "20002")], keep, owner);
-        RunObjects { containers: vec![broker, controller], ..RunObjects::default() }
+        let broker = container(
+            &[(labels::NODE, "1"), (labels::CLIENT_PORT, "20001")],
+            keep,
+            owner,
+        );
+        let controller = container(
+            &[(labels::NODE, "2"), (labels::CONTROLLER_PORT, "20002")],
+            keep,
+            owner,
+        );
+        RunObjects {
+            containers: vec![broker, controller],
+            ..RunObjects::default()
+        }
     }
 
     #[test]
     fn only_a_complete_kept_cluster_with_the_same_spec_is_attachable() {
-        let dead = Owner { start_ticks: 1, ..Owner::current() };
+        let dead = Owner {
+            start_ticks: 1,
+            ..Owner::current()
+        };
         let digest = labels::digest(&spec(), false);
         assert!(is_attachable(&kept_by("true", &dead), &spec(), &digest));
-        assert!(!is_attachable(&kept_by("true", &Owner::current()), &spec(), &digest), "in use");
-        assert!(!is_attachable(&kept_by("false", &dead), &spec(), &digest), "not kept");
-        assert!(!is_attachable(&kept_by("true", &dead), &spec(), &labels::digest(&spec(), true)), "other spec");
-        let joined = ClusterConfig { joining: 1, ..spec() };
+        assert!(
+            !is_attachable(&kept_by("true", &Owner::current()), &spec(), &digest),
+            "in use"
+        );
+        assert!(
+            !is_attachable(&kept_by("false", &dead), &spec(), &digest),
+            "not kept"
+        );
+        assert!(
+            !is_attachable(
+                &kept_by("true", &dead),
+                &spec(),
+                &labels::digest(&spec(), true)
+            ),
+            "other spec"
+        );
+        let joined = ClusterConfig {
+            joining: 1,
+            ..spec()
+        };
         let mut with_joiner = kept_by("true", &dead);
-        with_joiner.containers.push(container(&[(labels::NODE, "3"), (labels::CLIENT_PORT, "20003")], "true", &dead));
-        assert!(!is_attachable(&with_joiner, &joined, &digest), "a broker may have joined it");
+        with_joiner.containers.push(container(
+            &[(labels::NODE, "3"), (labels::CLIENT_PORT, "20003")],
+            "true",
+            &dead,
+        ));
+        assert!(
+            !is_attachable(&with_joiner, &joined, &digest),
+            "a broker may have joined it"
+        );
         let mut half = kept_by("true", &dead);
         half.containers.pop();
         assert!(!is_attachable(&half, &spec(), &digest), "a node is missing");
@@ -183,15 +289,31 @@ mod tests {
     fn nodes_are_rebuilt_from_labels() {
         let run = RunId::new("r1").unwrap();
         let owner = Owner::current();
-        let [broker, controller] = <[Container; 2]>::try_from(kept_by("true", &owner).containers).unwrap();
+        let [broker, controller] =
+            <[Container; 2]>::try_from(kept_by("true", &owner).containers).unwrap();
         let broker = node_of(&run, &broker).unwrap();
-        assert_eq!(broker.client_listener, Some(HostPort::new("127.0.0.1", 20_001)));
+        assert_eq!(
+            broker.client_listener,
+            Some(HostPort::new("127.0.0.1", 20_001))
+        );
         assert!(broker.is_broker && !broker.is_controller);
         let controller = node_of(&run, &controller).unwrap();
-        assert_eq!(controller.controller_listener, Some((Ipv4Addr::LOCALHOST, 20_002).into()));
+        assert_eq!(
+            controller.controller_listener,
+            Some((Ipv4Addr::LOCALHOST, 20_002).into())
+        );
         assert!(!controller.is_broker && controller.is_controller);
 
         let error = node_of(&run, &container(&[(labels::NODE, "1")], "true", &owner)).unwrap_err();
-        assert!(matches!(error, ClusterError::BadLabels { label: labels::CLIENT_PORT, .. }), "{error}");
+        assert!(
+            matches!(
+                error,
+                ClusterError::BadLabels {
+                    label: labels::CLIENT_PORT,
+                    ..
+                }
+            ),
+            "{error}"
+        );
     }
 }

@@ -1,6 +1,8 @@
-//! A Kafka cluster in containers of the local engine. `run` owns it, and other modules use it as a [`Cluster`].
+//! A Kafka cluster in containers of the local engine. `run` owns it, and other modules use it as a
+//! [`Cluster`].
 //!
-//! `up` creates a cluster and `attach` reuses a kept one. This file has the node operations and the teardown.
+//! `up` creates a cluster and `attach` reuses a kept one. This file has the node operations and the
+//! teardown.
 //!
 //! ```text
 //! let cluster = DockerCluster::up(..).await?;      // cancelled or failed: leaves nothing
@@ -37,7 +39,10 @@ use self::handle::action_result;
 use self::network::RunNetwork;
 use super::daemon::Daemon;
 use super::remove::{self, CleanupGuard};
-use super::{Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, RunId};
+use super::{
+    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage,
+    Replacement, RunId,
+};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
@@ -59,7 +64,8 @@ pub struct DockerCluster {
     /// The configuration that it was started with.
     spec: ClusterConfig,
     network: RunNetwork,
-    /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its replacement.
+    /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its
+    /// replacement.
     recreated: RwLock<BTreeMap<BrokerId, logs::LogTail>>,
     proxy: Option<LinkProxy>,
     access: Access,
@@ -95,7 +101,8 @@ impl DockerCluster {
         self.is_reused
     }
 
-    /// The address that load clients use for each broker: its proxy if there is one, otherwise its own listener.
+    /// The address that load clients use for each broker: its proxy if there is one, otherwise its
+    /// own listener.
     #[must_use]
     pub fn load_listeners(&self) -> Vec<(BrokerId, HostPort)> {
         super::load_listeners(&self.nodes)
@@ -113,7 +120,8 @@ impl DockerCluster {
         super::bootstrap(&self.nodes)
     }
 
-    /// Removes the containers, their volumes and the network, unless the cluster is kept. Idempotent.
+    /// Removes the containers, their volumes and the network, unless the cluster is kept.
+    /// Idempotent.
     ///
     /// # Errors
     /// If the engine does not respond or a removal fails. The cleanup on drop then stays armed.
@@ -134,7 +142,11 @@ impl DockerCluster {
     }
 
     fn handle(&self, node: BrokerId) -> Result<ContainerHandle, ClusterError> {
-        Ok(ContainerHandle { daemon: self.daemon.clone(), container: self.container(node)?, node })
+        Ok(ContainerHandle {
+            daemon: self.daemon.clone(),
+            container: self.container(node)?,
+            node,
+        })
     }
 }
 
@@ -155,7 +167,11 @@ impl Cluster for DockerCluster {
         async move { self.handle(node)?.start().await }.boxed()
     }
 
-    fn replace<'a>(&'a self, node: BrokerId, replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn replace<'a>(
+        &'a self,
+        node: BrokerId,
+        replacement: &'a Replacement,
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.recreate(node, replacement).boxed()
     }
 
@@ -180,7 +196,10 @@ impl Cluster for DockerCluster {
     }
 
     fn usual_limits(&self) -> Limits {
-        Limits { cpu_thousandths: None, memory_bytes: Some(self.spec.memory_bytes) }
+        Limits {
+            cpu_thousandths: None,
+            memory_bytes: Some(self.spec.memory_bytes),
+        }
     }
 
     fn limits(&self, node: BrokerId) -> BoxFuture<'_, Result<Limits, ClusterError>> {
@@ -195,8 +214,13 @@ impl Cluster for DockerCluster {
         async move {
             let _not_renaming = self.recreated.read().await;
             let state = self.handle(node)?.state().await?;
-            let may_be_disconnected = state == NodeState::Running && self.network.disconnected().contains(&node);
-            Ok(if may_be_disconnected && !self.is_on_network(node).await? { NodeState::Disconnected } else { state })
+            let may_be_disconnected =
+                state == NodeState::Running && self.network.disconnected().contains(&node);
+            Ok(if may_be_disconnected && !self.is_on_network(node).await? {
+                NodeState::Disconnected
+            } else {
+                state
+            })
         }
         .boxed()
     }
@@ -215,14 +239,25 @@ impl Cluster for DockerCluster {
 
     fn zookeeper(&self) -> Vec<HostPort> {
         let servers = self.nodes.iter().filter(|_| self.spec.uses_zookeeper);
-        servers.filter_map(|node| node.controller_listener).map(HostPort::from).collect()
+        servers
+            .filter_map(|node| node.controller_listener)
+            .map(HostPort::from)
+            .collect()
     }
 
-    fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn cut_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.add_black_holes(from, to).boxed()
     }
 
-    fn restore_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn restore_links<'a>(
+        &'a self,
+        from: BrokerId,
+        to: &'a [BrokerId],
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.remove_black_holes(from, to).boxed()
     }
 
@@ -231,6 +266,16 @@ impl Cluster for DockerCluster {
     }
 
     fn logs(&self, node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {
-        async move { self.read_log(node, logs::LogRange::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.contents()) }.boxed()
+        async move {
+            self.read_log(
+                node,
+                logs::LogRange::Last {
+                    bytes: logs::LOG_BYTES_MAX,
+                },
+            )
+            .await
+            .map(|log| log.contents())
+        }
+        .boxed()
     }
 }

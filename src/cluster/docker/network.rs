@@ -1,12 +1,15 @@
 //! Creates the run's network with a known subnet, and disconnects and reconnects nodes.
 //!
-//! A disconnected node keeps running, but its anchor loses its address and published ports. Clients on this machine use the published port,
-//! so their connections are closed and new ones refused. Only peers see timeouts.
+//! A disconnected node keeps running, but its anchor loses its address and published ports. Clients
+//! on this machine use the published port, so their connections are closed and new ones refused.
+//! Only peers see timeouts.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::OnceLock;
 
-use bollard::models::{Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest};
+use bollard::models::{
+    Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest,
+};
 use bollard::query_parameters::InspectNetworkOptions;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -39,40 +42,79 @@ impl RunNetwork {
 }
 
 impl DockerCluster {
-    /// Creates the run's network. The engine knows which subnets are free, but containers can have static addresses only in an explicitly
-    /// configured one. So the network is created once to obtain a subnet, and then recreated with it.
-    pub(super) async fn set_up_network(&self, labels: HashMap<String, String>) -> Result<Subnet, ClusterError> {
+    /// Creates the run's network. The engine knows which subnets are free, but containers can have
+    /// static addresses only in an explicitly configured one. So the network is created once to
+    /// obtain a subnet, and then recreated with it.
+    pub(super) async fn set_up_network(
+        &self,
+        labels: HashMap<String, String>,
+    ) -> Result<Subnet, ClusterError> {
         let name = self.run.network_name();
         let mut attempt = 1;
         loop {
-            self.create_network(labels.clone(), None).await.map_err(engine_error(format!("create the network {name}")))?;
+            self.create_network(labels.clone(), None)
+                .await
+                .map_err(engine_error(format!("create the network {name}")))?;
             let subnet = self.subnet_in_use().await?;
-            self.daemon.client().remove_network(&name).await.map_err(engine_error(format!("remove the network {name}")))?;
+            self.daemon
+                .client()
+                .remove_network(&name)
+                .await
+                .map_err(engine_error(format!("remove the network {name}")))?;
             match self.create_network(labels.clone(), Some(subnet)).await {
                 Ok(()) => return Ok(*self.network.subnet.get_or_init(|| subnet)),
-                Err(error) if attempt < SUBNET_ATTEMPTS && error.to_string().contains(OVERLAP_ERROR) => attempt += 1,
-                Err(error) => return Err(engine_error(format!("create the network {name}"))(error)),
+                Err(error)
+                    if attempt < SUBNET_ATTEMPTS && error.to_string().contains(OVERLAP_ERROR) =>
+                {
+                    attempt += 1
+                }
+                Err(error) => {
+                    return Err(engine_error(format!("create the network {name}"))(error));
+                }
             }
         }
     }
 
     /// Starts a proxy on the network's gateway, and makes the brokers advertise it to each other.
-    pub(super) fn proxy_replication(&self, subnet: Subnet, wirings: &mut [Wiring], options: &UpOptions) -> Result<(), ClusterError> {
-        let leg = |node: &Wiring| ProxiedBroker { broker: node.id, port: 0, target: (subnet.address_of(node.id), INTERNAL_PORT).into() };
+    pub(super) fn proxy_replication(
+        &self,
+        subnet: Subnet,
+        wirings: &mut [Wiring],
+        options: &UpOptions,
+    ) -> Result<(), ClusterError> {
+        let leg = |node: &Wiring| ProxiedBroker {
+            broker: node.id,
+            port: 0,
+            target: (subnet.address_of(node.id), INTERNAL_PORT).into(),
+        };
         let legs = Vec::from_iter(wirings.iter().filter(|node| node.client.is_some()).map(leg));
-        let started = LinkProxy::start_in(AppSubnet::parse(&subnet.to_string(), None), &legs, &options.clock, options.seed);
+        let started = LinkProxy::start_in(
+            AppSubnet::parse(&subnet.to_string(), None),
+            &legs,
+            &options.clock,
+            options.seed,
+        );
         let proxy = started.map_err(|error| {
-            let hint = "slow links between brokers need a container engine that shares this machine's network";
-            ClusterError::LinkProxy { source: std::io::Error::other(format!("{error}; {hint}")) }
+            let hint = "slow links between brokers need a container engine that shares this \
+                        machine's network";
+            ClusterError::LinkProxy {
+                source: std::io::Error::other(format!("{error}; {hint}")),
+            }
         })?;
         for node in wirings {
-            node.replication_proxy = proxy.listener(node.id).map(|listener| (subnet.address_of(BrokerId(0)), listener.port).into());
+            node.replication_proxy = proxy
+                .listener(node.id)
+                .map(|listener| (subnet.address_of(BrokerId(0)), listener.port).into());
         }
         self.network.replication_proxy.get_or_init(|| proxy);
         Ok(())
     }
 
-    async fn create_network(&self, labels: HashMap<String, String>, subnet: Option<Subnet>) -> Result<(), bollard::errors::Error> {
+    async fn create_network(
+        &self,
+        labels: HashMap<String, String>,
+        subnet: Option<Subnet>,
+    ) -> Result<(), bollard::errors::Error> {
         let ipam = subnet.map(|subnet| {
             let config = IpamConfig {
                 subnet: Some(subnet.to_string()),
@@ -80,20 +122,45 @@ impl DockerCluster {
                 gateway: Some(subnet.address_of(BrokerId(0)).to_string()),
                 ..IpamConfig::default()
             };
-            Ipam { config: Some(vec![config]), ..Ipam::default() }
+            Ipam {
+                config: Some(vec![config]),
+                ..Ipam::default()
+            }
         });
-        let request = NetworkCreateRequest { name: self.run.network_name(), labels: Some(labels), ipam, ..NetworkCreateRequest::default() };
-        self.daemon.client().create_network(request).await.map(|_| ())
+        let request = NetworkCreateRequest {
+            name: self.run.network_name(),
+            labels: Some(labels),
+            ipam,
+            ..NetworkCreateRequest::default()
+        };
+        self.daemon
+            .client()
+            .create_network(request)
+            .await
+            .map(|_| ())
     }
 
     async fn subnet_in_use(&self) -> Result<Subnet, ClusterError> {
         let network = self.run.network_name();
-        let response = self.daemon.client().inspect_network(&network, None::<InspectNetworkOptions>).await;
+        let response = self
+            .daemon
+            .client()
+            .inspect_network(&network, None::<InspectNetworkOptions>)
+            .await;
         let response = response.map_err(engine_error(format!("inspect the network {network}")))?;
-        let configs = response.ipam.and_then(|ipam| ipam.config).unwrap_or_default();
-        let subnets: Vec<String> = configs.into_iter().filter_map(|config| config.subnet).collect();
+        let configs = response
+            .ipam
+            .and_then(|ipam| ipam.config)
+            .unwrap_or_default();
+        let subnets: Vec<String> = configs
+            .into_iter()
+            .filter_map(|config| config.subnet)
+            .collect();
         let fitting = subnets.iter().find_map(|subnet| subnet.parse().ok());
-        fitting.ok_or_else(|| ClusterError::TooFewAddresses { network, subnets: subnets.join(", ") })
+        fitting.ok_or_else(|| ClusterError::TooFewAddresses {
+            network,
+            subnets: subnets.join(", "),
+        })
     }
 
     /// The subnet of the run's network; `None` if the nodes use the host network.
@@ -101,40 +168,86 @@ impl DockerCluster {
         if let Some(subnet) = self.network.subnet.get() {
             return Ok(Some(*subnet));
         }
-        Ok(if_exists(self.subnet_in_use().await)?.map(|subnet| *self.network.subnet.get_or_init(|| subnet)))
+        Ok(if_exists(self.subnet_in_use().await)?
+            .map(|subnet| *self.network.subnet.get_or_init(|| subnet)))
     }
 
     pub(super) async fn disconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
         if self.subnet().await?.is_none() {
-            return Err(ClusterError::refused(node, "disconnected", "it uses the host network"));
+            return Err(ClusterError::refused(
+                node,
+                "disconnected",
+                "it uses the host network",
+            ));
         }
         if !self.is_on_network(node).await? {
-            return Err(ClusterError::refused(node, "disconnected", "it is already disconnected"));
+            return Err(ClusterError::refused(
+                node,
+                "disconnected",
+                "it is already disconnected",
+            ));
         }
-        let request = NetworkDisconnectRequest { container: self.run.anchor_name(node), force: None };
+        let request = NetworkDisconnectRequest {
+            container: self.run.anchor_name(node),
+            force: None,
+        };
         // Set before the call, because an interrupted call may have taken effect.
         self.network.disconnected().insert(node);
-        action_result(node, "disconnected", self.daemon.client().disconnect_network(&self.run.network_name(), request).await)
+        action_result(
+            node,
+            "disconnected",
+            self.daemon
+                .client()
+                .disconnect_network(&self.run.network_name(), request)
+                .await,
+        )
     }
 
     /// Reconnects a node with its original address, name and ports.
     pub(super) async fn reconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
-        let Some(subnet) = self.subnet().await? else { return Err(ClusterError::refused(node, "connected", "it uses the host network")) };
+        let Some(subnet) = self.subnet().await? else {
+            return Err(ClusterError::refused(
+                node,
+                "connected",
+                "it uses the host network",
+            ));
+        };
         if self.is_on_network(node).await? {
-            return Err(ClusterError::refused(node, "connected", "it is already connected"));
+            return Err(ClusterError::refused(
+                node,
+                "connected",
+                "it is already connected",
+            ));
         }
         let endpoint = container::endpoint(&self.run, node, subnet);
-        let request = NetworkConnectRequest { container: self.run.anchor_name(node), endpoint_config: Some(endpoint) };
-        action_result(node, "connected", self.daemon.client().connect_network(&self.run.network_name(), request).await)?;
+        let request = NetworkConnectRequest {
+            container: self.run.anchor_name(node),
+            endpoint_config: Some(endpoint),
+        };
+        action_result(
+            node,
+            "connected",
+            self.daemon
+                .client()
+                .connect_network(&self.run.network_name(), request)
+                .await,
+        )?;
         self.network.disconnected().remove(&node);
         Ok(())
     }
 
-    /// Whether the engine reports the node as connected. A node without an anchor is on the host network.
+    /// Whether the engine reports the node as connected. A node without an anchor is on the host
+    /// network.
     pub(super) async fn is_on_network(&self, node: BrokerId) -> Result<bool, ClusterError> {
         self.container(node)?;
-        let Some(anchor) = if_exists(self.daemon.inspect(&self.run.anchor_name(node)).await)? else { return Ok(true) };
-        let networks = anchor.network_settings.and_then(|settings| settings.networks).unwrap_or_default();
+        let Some(anchor) = if_exists(self.daemon.inspect(&self.run.anchor_name(node)).await)?
+        else {
+            return Ok(true);
+        };
+        let networks = anchor
+            .network_settings
+            .and_then(|settings| settings.networks)
+            .unwrap_or_default();
         Ok(networks.contains_key(&self.run.network_name()))
     }
 }

@@ -1,4 +1,5 @@
-//! Truncates the partition logs of a stopped node from a helper container that mounts its volume. `unflushed` decides where.
+//! Truncates the partition logs of a stopped node from a helper container that mounts its volume.
+//! `unflushed` decides where.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,11 @@ const ROOT: Option<&str> = Some("0");
 const COMMANDS_PER_SCRIPT: usize = 200;
 
 impl DockerCluster {
-    pub(super) async fn truncate_logs(&self, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
+    pub(super) async fn truncate_logs(
+        &self,
+        node: BrokerId,
+        flushed: &BTreeSet<TopicName>,
+    ) -> Result<Truncation, ClusterError> {
         if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
             return Err(ClusterError::refused(node, "cut", "it is not stopped"));
         }
@@ -38,8 +43,11 @@ impl DockerCluster {
             }),
             ..ContainerCreateBody::default()
         };
-        let remove =
-            async || remove::container(&self.daemon, &helper, true).await.map_err(engine_error(format!("remove the container {helper}")));
+        let remove = async || {
+            remove::container(&self.daemon, &helper, true)
+                .await
+                .map_err(engine_error(format!("remove the container {helper}")))
+        };
         // A kept cluster may still have the helper of a cancelled step.
         remove().await?;
         self.daemon.create(&helper, request).await?;
@@ -48,34 +56,69 @@ impl DockerCluster {
         cut.and_then(|cut| removed.map(|_| cut))
     }
 
-    async fn truncate_with_helper(&self, helper: &str, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
+    async fn truncate_with_helper(
+        &self,
+        helper: &str,
+        node: BrokerId,
+        flushed: &BTreeSet<TopicName>,
+    ) -> Result<Truncation, ClusterError> {
         let failed = |command: &str, code, output: &[u8]| {
             let text = String::from_utf8_lossy(output).into_owned();
-            ClusterError::CommandFailed { node, command: command.to_owned(), code, output: text }
+            ClusterError::CommandFailed {
+                node,
+                command: command.to_owned(),
+                code,
+                output: text,
+            }
         };
-        let run =
-            async |command: &str, script: &str| match self.daemon.shell(helper, ROOT, &format!("cd {LOG_DIR} || exit; {script}")).await? {
-                (0, output) => Ok(String::from_utf8_lossy(&output).into_owned()),
-                (code, output) => Err(failed(command, code, &output)),
-            };
+        let run = async |command: &str, script: &str| match self
+            .daemon
+            .shell(helper, ROOT, &format!("cd {LOG_DIR} || exit; {script}"))
+            .await?
+        {
+            (0, output) => Ok(String::from_utf8_lossy(&output).into_owned()),
+            (code, output) => Err(failed(command, code, &output)),
+        };
         self.daemon.start(helper).await?;
         let mut cut = Truncation::default();
         let mut commands = Vec::new();
-        for UnflushedTail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {
+        for UnflushedTail {
+            recovery_point,
+            first,
+            later,
+        } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed)
+        {
             let mut boundary = BatchBoundary::at(recovery_point);
             if recovery_point > first.base_offset {
                 let script = format!("cat {LOG_DIR}/{}.log", first.stem);
-                match self.daemon.stream_shell(helper, ROOT, &script, &mut |chunk| boundary.read(chunk)).await? {
+                match self
+                    .daemon
+                    .stream_shell(helper, ROOT, &script, &mut |chunk| boundary.read(chunk))
+                    .await?
+                {
                     0 => {}
                     code => return Err(failed(&script, code, &[])),
                 }
             }
-            let bytes = first.bytes.saturating_sub(boundary.position()) + later.iter().map(|segment| segment.bytes).sum::<u64>();
+            let bytes = first.bytes.saturating_sub(boundary.position())
+                + later.iter().map(|segment| segment.bytes).sum::<u64>();
             if bytes > 0 {
                 // Kafka rebuilds the indexes of the remaining segment when it recovers the log.
-                commands.extend(later.iter().rev().map(|segment| format!("rm ./{}.*", segment.stem)));
-                commands.push(format!("truncate -s {} ./{}.log", boundary.position(), first.stem));
-                cut = Truncation { bytes: cut.bytes + bytes, partitions: cut.partitions + 1 };
+                commands.extend(
+                    later
+                        .iter()
+                        .rev()
+                        .map(|segment| format!("rm ./{}.*", segment.stem)),
+                );
+                commands.push(format!(
+                    "truncate -s {} ./{}.log",
+                    boundary.position(),
+                    first.stem
+                ));
+                cut = Truncation {
+                    bytes: cut.bytes + bytes,
+                    partitions: cut.partitions + 1,
+                };
             }
         }
         for commands in commands.chunks(COMMANDS_PER_SCRIPT) {

@@ -20,11 +20,22 @@ pub(in crate::cluster) struct DockerRuntime;
 impl Runtime for DockerRuntime {
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool {
         match capability {
-            Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
-            Capability::Replace | Capability::PowerLoss | Capability::Quotas | Capability::SlowDisk | Capability::Throttle => true,
-            Capability::SlowLinks => spec.network == NetworkMode::Bridge && spec.proxies_replication,
+            Capability::Restart
+            | Capability::Pause
+            | Capability::Limit
+            | Capability::ClientContainers => true,
+            Capability::Replace
+            | Capability::PowerLoss
+            | Capability::Quotas
+            | Capability::SlowDisk
+            | Capability::Throttle => true,
+            Capability::SlowLinks => {
+                spec.network == NetworkMode::Bridge && spec.proxies_replication
+            }
             Capability::Upgrade | Capability::Features => !spec.is_reusable(),
-            Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
+            Capability::NewAddress => {
+                !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients
+            }
             Capability::Acls => spec.security.is_some(),
             Capability::Disconnect => spec.network == NetworkMode::Bridge,
             Capability::AddBroker => spec.joining > 0,
@@ -34,22 +45,52 @@ impl Runtime for DockerRuntime {
     }
 
     fn check_machine(&self, capability: Capability) -> Operation<'_, ()> {
-        Box::pin(async move { if capability == Capability::SlowDisk { check_disk_limits().await } else { Ok(()) } })
+        Box::pin(async move {
+            if capability == Capability::SlowDisk {
+                check_disk_limits().await
+            } else {
+                Ok(())
+            }
+        })
     }
 
-    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
+    fn start<'a>(
+        &'a self,
+        spec: &'a ClusterConfig,
+        run: &'a RunId,
+        options: &'a UpOptions,
+    ) -> Operation<'a, Arc<dyn Deployment>> {
         Box::pin(async { Ok(Arc::new(DockerCluster::create(spec, run, options).await?) as _) })
     }
 
-    fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
-        Box::pin(async { Ok(DockerCluster::find_kept(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
+    fn attach<'a>(
+        &'a self,
+        spec: &'a ClusterConfig,
+        options: &'a UpOptions,
+    ) -> Operation<'a, Option<Arc<dyn Deployment>>> {
+        Box::pin(async {
+            Ok(DockerCluster::find_kept(spec, options)
+                .await?
+                .map(|cluster| Arc::new(cluster) as _))
+        })
     }
 
     fn volume(&self) -> BoxFuture<'_, Option<(u64, u64)>> {
         Box::pin(async {
-            let root = Daemon::connect().await.ok()?.client().info().await.ok()?.docker_root_dir?;
+            let root = Daemon::connect()
+                .await
+                .ok()?
+                .client()
+                .info()
+                .await
+                .ok()?
+                .docker_root_dir?;
             let volume = rustix::fs::statvfs(root).ok()?;
-            Some([volume.f_blocks, volume.f_bavail].map(|blocks| blocks.saturating_mul(volume.f_frsize)).into())
+            Some(
+                [volume.f_blocks, volume.f_bavail]
+                    .map(|blocks| blocks.saturating_mul(volume.f_frsize))
+                    .into(),
+            )
         })
     }
 }
@@ -60,10 +101,17 @@ impl Deployment for DockerCluster {
     }
 
     fn versions(&self) -> Vec<(String, String)> {
-        vec![("image".to_owned(), self.image.clone()), ("docker".to_owned(), self.daemon.version().to_owned())]
+        vec![
+            ("image".to_owned(), self.image.clone()),
+            ("docker".to_owned(), self.daemon.version().to_owned()),
+        ]
     }
 
-    fn truncate_unflushed<'a>(&'a self, node: BrokerId, flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
+    fn truncate_unflushed<'a>(
+        &'a self,
+        node: BrokerId,
+        flushed: &'a BTreeSet<TopicName>,
+    ) -> Operation<'a, Truncation> {
         Box::pin(self.truncate_logs(node, flushed))
     }
 

@@ -1,7 +1,8 @@
 //! Computes which bytes of a broker's partition logs a power loss can destroy. No I/O.
 //!
-//! Kafka records in `recovery-point-offset-checkpoint` up to which offset each log is flushed. Everything from that offset on may exist
-//! only in the page cache. The metadata log is flushed on every append, so it is left alone.
+//! Kafka records in `recovery-point-offset-checkpoint` up to which offset each log is flushed.
+//! Everything from that offset on may exist only in the page cache. The metadata log is flushed on
+//! every append, so it is left alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +10,8 @@ use crate::ids::TopicName;
 use crate::ordering::{CollectTree, Order};
 
 /// A script for the log directory that prints the input of [`tails`].
-pub(super) const LISTING: &str =
-    "cat recovery-point-offset-checkpoint 2>/dev/null; echo; find . -name '*.log' -exec stat -c 'segment|%n|%s' {} +";
+pub(super) const LISTING: &str = "cat recovery-point-offset-checkpoint 2>/dev/null; echo; find . \
+                                  -name '*.log' -exec stat -c 'segment|%n|%s' {} +";
 
 const METADATA_LOG: &str = "__cluster_metadata";
 
@@ -37,14 +38,19 @@ pub(super) struct UnflushedTail {
 /// Directories that are being deleted or moved have a suffix, and are not partitions.
 fn partition_of(directory: &str) -> Option<(&str, u32)> {
     let (topic, partition) = directory.rsplit_once('-')?;
-    let is_name = topic.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    let is_name = topic
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     Some((topic, partition.parse().ok()?)).filter(|_| is_name)
 }
 
 /// A log that the checkpoint does not list has never been flushed.
 pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<UnflushedTail> {
     let point = |line| match Vec::from_iter(str::split(line, ' '))[..] {
-        [topic, partition, offset] => Some(((topic, partition.parse::<u32>().ok()?), offset.parse::<i64>().ok()?)),
+        [topic, partition, offset] => Some((
+            (topic, partition.parse::<u32>().ok()?),
+            offset.parse::<i64>().ok()?,
+        )),
         _ => None,
     };
     let points: BTreeMap<(&str, u32), i64> = listing.lines().filter_map(point).collect_tree();
@@ -54,19 +60,33 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Unflush
         let (directory, base_offset) = stem.split_once('/')?;
         Some((
             partition_of(directory)?,
-            LogSegment { stem: stem.to_owned(), base_offset: base_offset.parse().ok()?, bytes: bytes.parse().ok()? },
+            LogSegment {
+                stem: stem.to_owned(),
+                base_offset: base_offset.parse().ok()?,
+                bytes: bytes.parse().ok()?,
+            },
         ))
     };
     let mut logs: BTreeMap<(&str, u32), Vec<LogSegment>> = BTreeMap::new();
     for (partition, segment) in listing.lines().filter_map(segment) {
         logs.entry(partition).or_default().push(segment);
     }
-    logs.retain(|(topic, _), _| *topic != METADATA_LOG && !flushed.contains(&TopicName::from(*topic)));
+    logs.retain(|(topic, _), _| {
+        *topic != METADATA_LOG && !flushed.contains(&TopicName::from(*topic))
+    });
     let tail = |(partition, mut segments): (_, Vec<LogSegment>)| {
         let recovery_point = points.get(&partition).copied().unwrap_or(0);
         segments.order_by_key(|segment| segment.base_offset);
-        let later = segments.split_off(segments.partition_point(|segment| segment.base_offset <= recovery_point).max(1));
-        Some(UnflushedTail { recovery_point, first: segments.pop()?, later })
+        let later = segments.split_off(
+            segments
+                .partition_point(|segment| segment.base_offset <= recovery_point)
+                .max(1),
+        );
+        Some(UnflushedTail {
+            recovery_point,
+            first: segments.pop()?,
+            later,
+        })
     };
     logs.into_iter().filter_map(tail).collect()
 }
@@ -84,7 +104,10 @@ pub(super) struct BatchBoundary {
 
 impl BatchBoundary {
     pub(super) fn at(recovery_point: i64) -> Self {
-        Self { recovery_point, ..Self::default() }
+        Self {
+            recovery_point,
+            ..Self::default()
+        }
     }
 
     pub(super) fn read(&mut self, chunk: &[u8]) {
@@ -92,14 +115,23 @@ impl BatchBoundary {
         self.read += chunk.len() as u64;
         while !self.is_found && self.next < self.read {
             let rest = &chunk[self.next.saturating_sub(start) as usize..];
-            self.header.extend(&rest[..rest.len().min(HEADER_BYTES - self.header.len())]);
-            let Some((offset, length)) = self.header.first_chunk::<8>().zip(self.header.get(8..).and_then(<[u8]>::first_chunk::<4>)) else {
+            self.header
+                .extend(&rest[..rest.len().min(HEADER_BYTES - self.header.len())]);
+            let Some((offset, length)) = self
+                .header
+                .first_chunk::<8>()
+                .zip(self.header.get(8..).and_then(<[u8]>::first_chunk::<4>))
+            else {
                 return;
             };
             let length = u32::from_be_bytes(*length);
             // A preallocated segment ends in zeros.
             self.is_found = i64::from_be_bytes(*offset) >= self.recovery_point || length == 0;
-            self.next += if self.is_found { 0 } else { HEADER_BYTES as u64 + u64::from(length) };
+            self.next += if self.is_found {
+                0
+            } else {
+                HEADER_BYTES as u64 + u64::from(length)
+            };
             self.header.clear();
         }
     }
@@ -116,21 +148,32 @@ mod tests {
 
     #[test]
     fn only_what_follows_the_recovery_point_is_unflushed() {
-        let listing = "0\n2\norders 0 150\nsynced 0 0\n\n\
-            segment|./orders-0/00000000000000000200.log|30\nsegment|./orders-0/00000000000000000000.log|10\n\
-            segment|./orders-0/00000000000000000100.log|20\nsegment|./new-topic-3/00000000000000000000.log|40\n\
-            segment|./synced-0/00000000000000000000.log|50\nsegment|./__cluster_metadata-0/00000000000000000000.log|60\n\
-            segment|./orders-1.0a1b-delete/00000000000000000000.log|70\n";
+        let listing = "0\n2\norders 0 150\nsynced 0 \
+                       0\n\nsegment|./orders-0/00000000000000000200.log|30\nsegment|./orders-0/\
+                       00000000000000000000.log|10\nsegment|./orders-0/00000000000000000100.\
+                       log|20\nsegment|./new-topic-3/00000000000000000000.log|40\nsegment|./\
+                       synced-0/00000000000000000000.log|50\nsegment|./__cluster_metadata-0/\
+                       00000000000000000000.log|60\nsegment|./orders-1.0a1b-delete/\
+                       00000000000000000000.log|70\n";
         let tails = tails(listing, &["synced".into()].into());
-        let shown =
-            |tail: &UnflushedTail| (tail.recovery_point, tail.first.bytes, Vec::from_iter(tail.later.iter().map(|segment| segment.bytes)));
-        assert_eq!(Vec::from_iter(tails.iter().map(shown)), [(0, 40, vec![]), (150, 20, vec![30])]);
+        let shown = |tail: &UnflushedTail| {
+            (
+                tail.recovery_point,
+                tail.first.bytes,
+                Vec::from_iter(tail.later.iter().map(|segment| segment.bytes)),
+            )
+        };
+        assert_eq!(
+            Vec::from_iter(tails.iter().map(shown)),
+            [(0, 40, vec![]), (150, 20, vec![30])]
+        );
         assert_eq!(tails[1].first.stem, "orders-0/00000000000000000100");
     }
 
     #[test]
     fn no_batch_with_a_flushed_record_is_cut() {
-        let batch = |offset: i64| [&offset.to_be_bytes()[..], &8_u32.to_be_bytes(), &[0xff; 8]].concat();
+        let batch =
+            |offset: i64| [&offset.to_be_bytes()[..], &8_u32.to_be_bytes(), &[0xff; 8]].concat();
         let segment = [batch(100), batch(110), batch(120)].concat();
         for (recovery_point, expected) in [(100, 0), (110, 20), (115, 40), (130, 60)] {
             for chunk in 1..=segment.len() {
@@ -138,7 +181,11 @@ mod tests {
                 for chunk in segment.chunks(chunk) {
                     boundary.read(chunk);
                 }
-                assert_eq!(boundary.position(), expected, "{recovery_point}, pieces of {chunk}");
+                assert_eq!(
+                    boundary.position(),
+                    expected,
+                    "{recovery_point}, pieces of {chunk}"
+                );
             }
         }
     }

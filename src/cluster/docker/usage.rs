@@ -1,6 +1,8 @@
-//! Reads a node's resource usage from the local kernel (`process`), falling back to the engine's statistics.
+//! Reads a node's resource usage from the local kernel (`process`), falling back to the engine's
+//! statistics.
 //!
-//! On a bridge network a node's traffic is its anchor's. On the host network it cannot be separated from other traffic, so it is unknown.
+//! On a bridge network a node's traffic is its anchor's. On the host network it cannot be separated
+//! from other traffic, so it is unknown.
 
 use bollard::models::{ContainerCpuStats, ContainerMemoryStats, ContainerStatsResponse};
 use bollard::query_parameters::StatsOptionsBuilder;
@@ -19,33 +21,61 @@ impl DockerCluster {
             return Ok(usage);
         }
         let (own, anchor) = tokio::try_join!(self.stats(&container), self.stats(&anchor))?;
-        Ok(usage_of(&own.unwrap_or_default(), &anchor.unwrap_or_default()))
+        Ok(usage_of(
+            &own.unwrap_or_default(),
+            &anchor.unwrap_or_default(),
+        ))
     }
 
     /// Reads the usage from `/proc`; `None` if the container's process is not local.
     async fn process_usage(&self, container: &str) -> Result<Option<NodeUsage>, ClusterError> {
         let response = self.daemon.inspect(container).await?;
-        let pid = response.state.and_then(|state| state.pid).filter(|pid| *pid > 0);
+        let pid = response
+            .state
+            .and_then(|state| state.pid)
+            .filter(|pid| *pid > 0);
         let network = response.host_config.and_then(|config| config.network_mode);
-        Ok(pid.and_then(|pid| process::usage(pid, &response.id.unwrap_or_default(), network.as_deref() != Some("host"))))
+        Ok(pid.and_then(|pid| {
+            process::usage(
+                pid,
+                &response.id.unwrap_or_default(),
+                network.as_deref() != Some("host"),
+            )
+        }))
     }
 
     /// The engine's statistics of a container; `None` if it does not exist.
     async fn stats(&self, container: &str) -> Result<Option<ContainerStatsResponse>, ClusterError> {
         // Without `one_shot`, the engine would wait a second for a second sample.
-        let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
-        let response = std::pin::pin!(self.daemon.client().stats(container, Some(options))).try_next().await;
-        Ok(if_exists(response.map_err(engine_error(format!("read the resource usage of {container}"))))?.flatten())
+        let options = StatsOptionsBuilder::new()
+            .stream(false)
+            .one_shot(true)
+            .build();
+        let response = std::pin::pin!(self.daemon.client().stats(container, Some(options)))
+            .try_next()
+            .await;
+        Ok(if_exists(response.map_err(engine_error(format!(
+            "read the resource usage of {container}"
+        ))))?
+        .flatten())
     }
 }
 
 fn usage_of(own: &ContainerStatsResponse, anchor: &ContainerStatsResponse) -> NodeUsage {
-    let networks = own.networks.as_ref().or(anchor.networks.as_ref()).map(|networks| networks.values());
+    let networks = own
+        .networks
+        .as_ref()
+        .or(anchor.networks.as_ref())
+        .map(|networks| networks.values());
     NodeUsage {
         cpu_us_total: own.cpu_stats.as_ref().and_then(cpu_us),
         memory_bytes: own.memory_stats.as_ref().and_then(memory_bytes),
-        rx_bytes_total: networks.clone().and_then(|mut networks| networks.try_fold(0, |sum: u64, one| Some(sum + one.rx_bytes?))),
-        tx_bytes_total: networks.and_then(|mut networks| networks.try_fold(0, |sum: u64, one| Some(sum + one.tx_bytes?))),
+        rx_bytes_total: networks.clone().and_then(|mut networks| {
+            networks.try_fold(0, |sum: u64, one| Some(sum + one.rx_bytes?))
+        }),
+        tx_bytes_total: networks.and_then(|mut networks| {
+            networks.try_fold(0, |sum: u64, one| Some(sum + one.tx_bytes?))
+        }),
     }
 }
 
@@ -57,8 +87,14 @@ fn cpu_us(stats: &ContainerCpuStats) -> Option<u64> {
 
 /// As in `docker stats`: excludes inactive file pages, which cgroup v1 and v2 name differently.
 fn memory_bytes(stats: &ContainerMemoryStats) -> Option<u64> {
-    let pages = stats.stats.as_ref().and_then(|stats| stats.get("total_inactive_file").or_else(|| stats.get("inactive_file")));
-    stats.usage.map(|usage| usage.saturating_sub(pages.copied().unwrap_or(0)))
+    let pages = stats.stats.as_ref().and_then(|stats| {
+        stats
+            .get("total_inactive_file")
+            .or_else(|| stats.get("inactive_file"))
+    });
+    stats
+        .usage
+        .map(|usage| usage.saturating_sub(pages.copied().unwrap_or(0)))
 }
 
 #[cfg(test)]
@@ -72,13 +108,23 @@ mod tests {
     #[test]
     fn memory_excludes_inactive_file_pages() {
         let table = [
-            (r#"{"usage":340,"stats":{"total_inactive_file":40,"inactive_file":30}}"#, Some(300)),
-            (r#"{"usage":340,"stats":{"inactive_file":30,"anon":1}}"#, Some(310)),
+            (
+                r#"{"usage":340,"stats":{"total_inactive_file":40,"inactive_file":30}}"#,
+                Some(300),
+            ),
+            (
+                r#"{"usage":340,"stats":{"inactive_file":30,"anon":1}}"#,
+                Some(310),
+            ),
             (r#"{"usage":340}"#, Some(340)),
             ("{}", None),
         ];
         for (json, expected) in table {
-            assert_eq!(memory_bytes(&serde_json::from_str(json).unwrap()), expected, "{json}");
+            assert_eq!(
+                memory_bytes(&serde_json::from_str(json).unwrap()),
+                expected,
+                "{json}"
+            );
         }
     }
 
@@ -95,11 +141,26 @@ mod tests {
 
     #[test]
     fn traffic_is_read_from_the_anchor() {
-        let own = read(r#"{"read":"2026-11-29T10:00:02.5Z","cpu_stats":{"cpu_usage":{"total_usage":7000000}},"memory_stats":{"usage":9}}"#);
-        let anchor = read(r#"{"networks":{"eth0":{"rx_bytes":10,"tx_bytes":20},"eth1":{"rx_bytes":1,"tx_bytes":2}}}"#);
-        let expected = NodeUsage { cpu_us_total: Some(7_000), memory_bytes: Some(9), rx_bytes_total: Some(11), tx_bytes_total: Some(22) };
+        let own = read(
+            r#"{"read":"2026-11-29T10:00:02.5Z","cpu_stats":{"cpu_usage":{"total_usage":7000000}},"memory_stats":{"usage":9}}"#,
+        );
+        let anchor = read(
+            r#"{"networks":{"eth0":{"rx_bytes":10,"tx_bytes":20},"eth1":{"rx_bytes":1,"tx_bytes":2}}}"#,
+        );
+        let expected = NodeUsage {
+            cpu_us_total: Some(7_000),
+            memory_bytes: Some(9),
+            rx_bytes_total: Some(11),
+            tx_bytes_total: Some(22),
+        };
         assert_eq!(usage_of(&own, &anchor), expected);
         let on_the_hosts_network = usage_of(&own, &ContainerStatsResponse::default());
-        assert_eq!((on_the_hosts_network.rx_bytes_total, on_the_hosts_network.tx_bytes_total), (None, None));
+        assert_eq!(
+            (
+                on_the_hosts_network.rx_bytes_total,
+                on_the_hosts_network.tx_bytes_total
+            ),
+            (None, None)
+        );
     }
 }

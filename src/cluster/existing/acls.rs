@@ -27,7 +27,9 @@ enum Operation {
     AlterConfigs = 11,
 }
 
-use self::Operation::{Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write};
+use self::Operation::{
+    Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, Read, Write,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 enum Resource {
@@ -74,7 +76,10 @@ fn of_cluster(api: ApiKey) -> Option<Operation> {
 
 impl StepAccess {
     fn needs(&self, operation_of: fn(ApiKey) -> Option<Operation>) -> Vec<Operation> {
-        self.apis.iter().filter_map(|(api, _)| operation_of(*api)).collect()
+        self.apis
+            .iter()
+            .filter_map(|(api, _)| operation_of(*api))
+            .collect()
     }
 
     fn purpose(&self) -> String {
@@ -85,7 +90,11 @@ impl StepAccess {
 /// The operations among `needed` that `bits` lacks. `None`: the broker did not report them.
 fn lacking(bits: Option<i32>, needed: &[Operation]) -> Vec<Operation> {
     let Some(bits) = bits else { return Vec::new() };
-    needed.iter().copied().filter(|operation| bits & (1 << *operation as u8) == 0).collect()
+    needed
+        .iter()
+        .copied()
+        .filter(|operation| bits & (1 << *operation as u8) == 0)
+        .collect()
 }
 
 /// What must be granted, each ACL with the first purpose that needs it.
@@ -99,7 +108,10 @@ impl Missing {
     fn add(&mut self, mut operations: Vec<Operation>, resource: &Resource, purpose: &str) {
         operations.retain(|operation| self.acls.insert((resource.clone(), *operation)));
         if !operations.is_empty() {
-            self.lines.push(format!("an ACL is missing: {} on {resource}, for {purpose}", joined(&operations, ", ")));
+            self.lines.push(format!(
+                "an ACL is missing: {} on {resource}, for {purpose}",
+                joined(&operations, ", ")
+            ));
         }
     }
 }
@@ -125,7 +137,8 @@ pub(super) struct AclCheck<'a> {
 }
 
 impl AclCheck<'_> {
-    /// Returns warnings. Without Delete, what the run creates could not be removed again, so this comes before anything exists.
+    /// Returns warnings. Without Delete, what the run creates could not be removed again, so this
+    /// comes before anything exists.
     pub(super) async fn check(&self) -> Result<Vec<String>, ClusterError> {
         let mut missing = Missing::default();
         self.check_topics(&mut missing).await?;
@@ -141,13 +154,23 @@ impl AclCheck<'_> {
         }
         let mut warnings = Vec::new();
         // Only the run shows whether an application uses transactions, and most do not.
-        if self.needs.has_apps && is_denied(self.admin.probe_transaction(self.broker().1, &self.unused_name()).await)? {
-            warnings.push(format!("an application cannot use transactions: the user lacks Write on {}", Resource::TransactionalIds));
+        if self.needs.has_apps
+            && is_denied(
+                self.admin
+                    .probe_transaction(self.broker().1, &self.unused_name())
+                    .await,
+            )?
+        {
+            warnings.push(format!(
+                "an application cannot use transactions: the user lacks Write on {}",
+                Resource::TransactionalIds
+            ));
         }
         Ok(warnings)
     }
 
-    /// Any broker checks the ACLs of a group or a transactional ID, before it checks that it is the coordinator.
+    /// Any broker checks the ACLs of a group or a transactional ID, before it checks that it is the
+    /// coordinator.
     fn broker(&self) -> (BrokerId, &HostPort) {
         (self.survey.brokers[0].id, &self.survey.brokers[0].listener)
     }
@@ -158,10 +181,21 @@ impl AclCheck<'_> {
     }
 
     async fn check_topics(&self, missing: &mut Missing) -> Result<(), ClusterError> {
-        let ClusterNeeds { topics, read_topics, written_topics, steps, .. } = self.needs;
+        let ClusterNeeds {
+            topics,
+            read_topics,
+            written_topics,
+            steps,
+            ..
+        } = self.needs;
         let lease = Lease::of_this_process(self.run.as_str()).topic();
         let unused: TopicName = self.unused_name().as_str().into();
-        let mut names: BTreeSet<TopicName> = topics.iter().chain(read_topics).chain(written_topics).cloned().collect_tree();
+        let mut names: BTreeSet<TopicName> = topics
+            .iter()
+            .chain(read_topics)
+            .chain(written_topics)
+            .cloned()
+            .collect_tree();
         names.extend(steps.iter().filter_map(|step| step.topic.clone()));
         if self.needs.changes_brokers() {
             names.insert(lease.clone());
@@ -172,16 +206,34 @@ impl AclCheck<'_> {
         if names.is_empty() {
             return Ok(());
         }
-        let reported = self.admin.authorized_operations(&Vec::from_iter(names)).await.map_err(|error| unchecked(&error))?;
+        let reported = self
+            .admin
+            .authorized_operations(&Vec::from_iter(names))
+            .await
+            .map_err(|error| unchecked(&error))?;
         let allowed: BTreeMap<TopicName, i32> = reported.into_iter().collect_tree();
-        let lacks = |topic: &TopicName, needed: &[Operation]| lacking(allowed.get(topic).copied(), needed);
+        let lacks =
+            |topic: &TopicName, needed: &[Operation]| lacking(allowed.get(topic).copied(), needed);
 
-        let mut own = Vec::from_iter(topics.iter().map(|topic| (topic, &[Create, Describe, Write, Read, Delete][..], "the plan's topics")));
+        let mut own = Vec::from_iter(topics.iter().map(|topic| {
+            (
+                topic,
+                &[Create, Describe, Write, Read, Delete][..],
+                "the plan's topics",
+            )
+        }));
         if self.needs.changes_brokers() {
-            own.push((&lease, &[Create, Describe, Delete], "the lease on changing the brokers"));
+            own.push((
+                &lease,
+                &[Create, Describe, Delete],
+                "the lease on changing the brokers",
+            ));
         }
         // Create can also be granted on the cluster, which only the controller's response shows.
-        let without_create = own.iter().map(|(topic, ..)| *topic).find(|topic| !lacks(topic, &[Create]).is_empty());
+        let without_create = own
+            .iter()
+            .map(|(topic, ..)| *topic)
+            .find(|topic| !lacks(topic, &[Create]).is_empty());
         let may_create = match without_create {
             Some(topic) => self.may_create(topic).await?,
             None => true,
@@ -192,31 +244,60 @@ impl AclCheck<'_> {
             _ => true,
         };
         for (topic, needed, purpose) in own {
-            missing.add(lacks(topic, needed).into_iter().filter(is_needed).collect(), &Resource::OwnTopics, purpose);
+            missing.add(
+                lacks(topic, needed).into_iter().filter(is_needed).collect(),
+                &Resource::OwnTopics,
+                purpose,
+            );
         }
         if self.needs.has_programs {
-            let for_removal = Vec::from_iter(lacks(&unused, &[Describe, Delete]).into_iter().filter(is_needed));
+            let for_removal = Vec::from_iter(
+                lacks(&unused, &[Describe, Delete])
+                    .into_iter()
+                    .filter(is_needed),
+            );
             if !for_removal.is_empty() && self.may_create(&unused).await? {
-                missing.add(for_removal, &Resource::OwnTopics, "deleting the topics that the plan's programs create");
+                missing.add(
+                    for_removal,
+                    &Resource::OwnTopics,
+                    "deleting the topics that the plan's programs create",
+                );
             }
         }
         for step in steps {
             if let Some(topic) = &step.topic {
-                missing.add(lacks(topic, &step.needs(of_topic)), &Resource::OwnTopics, &step.purpose());
+                missing.add(
+                    lacks(topic, &step.needs(of_topic)),
+                    &Resource::OwnTopics,
+                    &step.purpose(),
+                );
             }
         }
-        for (existing, operation, purpose) in [(read_topics, Read, "the plan's consumers"), (written_topics, Write, "the plan's producers")]
-        {
+        for (existing, operation, purpose) in [
+            (read_topics, Read, "the plan's consumers"),
+            (written_topics, Write, "the plan's producers"),
+        ] {
             // A hidden topic may also be misspelt, which a later check says.
-            for topic in existing.iter().filter(|topic| lacks(topic, &[Describe]).is_empty()) {
-                missing.add(lacks(topic, &[operation]), &Resource::Topic(topic.clone()), purpose);
+            for topic in existing
+                .iter()
+                .filter(|topic| lacks(topic, &[Describe]).is_empty())
+            {
+                missing.add(
+                    lacks(topic, &[operation]),
+                    &Resource::Topic(topic.clone()),
+                    purpose,
+                );
             }
         }
         Ok(())
     }
 
     async fn may_create(&self, name: &TopicName) -> Result<bool, ClusterError> {
-        let topic = NewTopic { name: name.clone(), placement: Placement::Assigned(vec![vec![self.broker().0]]), config: BTreeMap::new() };
+        let topic = NewTopic {
+            name: name.clone(),
+            placement: Placement::Assigned(vec![vec![self.broker().0]]),
+            config: BTreeMap::new(),
+        };
         Ok(!is_denied(self.admin.validate_topic(&topic).await)?)
     }
 
@@ -226,12 +307,18 @@ impl AclCheck<'_> {
             // A user without Describe gets none, and that is right: Alter would imply Describe.
             let allowed = self.admin.cluster_operations().await;
             for step in steps {
-                missing.add(lacking(allowed, &step.needs(of_cluster)), &Resource::Cluster, &step.purpose());
+                missing.add(
+                    lacking(allowed, &step.needs(of_cluster)),
+                    &Resource::Cluster,
+                    &step.purpose(),
+                );
             }
         }
         // AlterConfigs does not imply Describe, so the reported operations could lack it wrongly.
         let (broker, listener) = self.broker();
-        if let Some(step) = steps.iter().find(|step| step.topic.is_none() && step.needs(of_topic).contains(&AlterConfigs))
+        if let Some(step) = steps
+            .iter()
+            .find(|step| step.topic.is_none() && step.needs(of_topic).contains(&AlterConfigs))
             && is_denied(self.admin.validate_broker_change(broker, listener).await)?
         {
             missing.add(vec![AlterConfigs], &Resource::Cluster, &step.purpose());
@@ -241,40 +328,69 @@ impl AclCheck<'_> {
 
     async fn check_groups(&self, missing: &mut Missing) -> Result<(), ClusterError> {
         for group in &self.needs.groups {
-            missing.add(self.lacking_on_group(group).await?, &Resource::Groups, "the plan's consumer groups");
+            missing.add(
+                self.lacking_on_group(group).await?,
+                &Resource::Groups,
+                "the plan's consumer groups",
+            );
         }
         if self.needs.has_programs {
             let lacking = self.lacking_on_group(&self.unused_name()).await?;
             if self.needs.has_apps {
                 missing.add(lacking, &Resource::Groups, "the groups of applications");
             } else if !lacking.contains(&Read) {
-                missing.add(lacking, &Resource::Groups, "deleting the groups that the plan's programs create");
+                missing.add(
+                    lacking,
+                    &Resource::Groups,
+                    "deleting the groups that the plan's programs create",
+                );
             }
         }
         Ok(())
     }
 
-    /// The group does not exist yet, so Kafka would not report its authorized operations, and deleting it changes nothing.
+    /// The group does not exist yet, so Kafka would not report its authorized operations, and
+    /// deleting it changes nothing.
     async fn lacking_on_group(&self, group: &str) -> Result<Vec<Operation>, ClusterError> {
         let (_, broker) = self.broker();
         let probes = [
-            (Describe, is_denied(self.admin.describe_group(broker, group, false).await)?),
-            (Read, is_denied(self.admin.probe_heartbeat(broker, group).await)?),
-            (Delete, is_denied(self.admin.delete_group(broker, group).await)?),
+            (
+                Describe,
+                is_denied(self.admin.describe_group(broker, group, false).await)?,
+            ),
+            (
+                Read,
+                is_denied(self.admin.probe_heartbeat(broker, group).await)?,
+            ),
+            (
+                Delete,
+                is_denied(self.admin.delete_group(broker, group).await)?,
+            ),
         ];
-        Ok(probes.into_iter().filter(|(_, is_denied)| *is_denied).map(|(operation, _)| operation).collect())
+        Ok(probes
+            .into_iter()
+            .filter(|(_, is_denied)| *is_denied)
+            .map(|(operation, _)| operation)
+            .collect())
     }
 }
 
 /// What an authorization error means, and what to do about it.
 pub(crate) fn missing_acl(code: ErrorCode) -> String {
     let (operations, resources) = match code {
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED => ("Create, Describe, Write, Read and Delete", "topics"),
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
+            ("Create, Describe, Write, Read and Delete", "topics")
+        }
         ErrorCode::GROUP_AUTHORIZATION_FAILED => ("Describe, Read and Delete", "groups"),
-        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => ("Describe and Write", "transactional IDs"),
+        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => {
+            ("Describe and Write", "transactional IDs")
+        }
         _ => return "an ACL on the cluster is missing".to_owned(),
     };
-    format!("an ACL is missing, and a run needs {operations} on {resources} with the prefix `{PREFIX_START}`")
+    format!(
+        "an ACL is missing, and a run needs {operations} on {resources} with the prefix \
+         `{PREFIX_START}`"
+    )
 }
 
 #[cfg(test)]
@@ -286,8 +402,16 @@ mod tests {
         let mut missing = Missing::default();
         // Read, Write and Describe.
         let bits = Some(0b1_0001_1000);
-        missing.add(lacking(bits, &[Describe, Write, Read, Delete]), &Resource::OwnTopics, "one");
-        missing.add(lacking(bits, &[Create, Delete, Alter]), &Resource::OwnTopics, "two");
+        missing.add(
+            lacking(bits, &[Describe, Write, Read, Delete]),
+            &Resource::OwnTopics,
+            "one",
+        );
+        missing.add(
+            lacking(bits, &[Create, Delete, Alter]),
+            &Resource::OwnTopics,
+            "two",
+        );
         missing.add(lacking(bits, &[Delete]), &Resource::OwnTopics, "three");
         missing.add(lacking(None, &[Alter]), &Resource::Cluster, "four");
         let expected = [

@@ -39,7 +39,9 @@ impl CleanScope<'_> {
     fn skips(self, liveness: Liveness) -> Option<&'static str> {
         match liveness {
             Liveness::Alive => Some("its process is running; skipped"),
-            Liveness::Unknown if !self.accepts_doubt() => Some("it may be running on another machine; skipped (use --all to remove it)"),
+            Liveness::Unknown if !self.accepts_doubt() => {
+                Some("it may be running on another machine; skipped (use --all to remove it)")
+            }
             Liveness::Dead | Liveness::Unknown => None,
         }
     }
@@ -49,28 +51,54 @@ impl CleanScope<'_> {
     }
 }
 
-/// A line for each killed run that has not been cleaned. `cluster` selects one cluster, by its ID and addresses.
-pub(crate) fn unfinished(journals: &Path, cluster: Option<(&str, &[HostPort])>) -> Result<Vec<String>, ClusterError> {
+/// A line for each killed run that has not been cleaned. `cluster` selects one cluster, by its ID
+/// and addresses.
+pub(crate) fn unfinished(
+    journals: &Path,
+    cluster: Option<(&str, &[HostPort])>,
+) -> Result<Vec<String>, ClusterError> {
     let is_wanted = |journal: &&Journal| {
-        journal.liveness() == Liveness::Dead && cluster.is_none_or(|(id, addresses)| id == journal.cluster_id && journal.has_any(addresses))
+        journal.liveness() == Liveness::Dead
+            && cluster.is_none_or(|(id, addresses)| {
+                id == journal.cluster_id && journal.has_any(addresses)
+            })
     };
     let line = |Journal { run, addresses, .. }: &Journal| {
         let server = addresses.first().map_or("HOST:PORT", String::as_str);
-        format!("run {run} did not restore its cluster; restore it with: chaos clean --bootstrap {server}")
+        format!(
+            "run {run} did not restore its cluster; restore it with: chaos clean --bootstrap \
+             {server}"
+        )
     };
-    Ok(Journal::all(journals)?.iter().filter(is_wanted).map(line).collect())
+    Ok(Journal::all(journals)?
+        .iter()
+        .filter(is_wanted)
+        .map(line)
+        .collect())
 }
 
-/// Clusters can share an ID, and one address can lead to different clusters over time. Only the run's own topics rule out both.
-fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], scope: CleanScope<'_>) -> Result<bool, &'static str> {
+/// Clusters can share an ID, and one address can lead to different clusters over time. Only the
+/// run's own topics rule out both.
+fn is_of_cluster(
+    journal: &Journal,
+    view: &ClusterView,
+    addresses: &[HostPort],
+    scope: CleanScope<'_>,
+) -> Result<bool, &'static str> {
     if view.cluster_id.as_ref() != Some(&journal.cluster_id) {
         return Ok(false);
     }
-    match (view.topics.iter().any(|topic| run_of(topic.name.as_str()) == Some(&journal.run)), journal.has_any(addresses)) {
+    match (
+        view.topics
+            .iter()
+            .any(|topic| run_of(topic.name.as_str()) == Some(&journal.run)),
+        journal.has_any(addresses),
+    ) {
         (true, _) => Ok(true),
-        (false, true) if journal.has_topics && !scope.accepts_doubt() => {
-            Err("its topics are not here, so this may be another cluster with the same ID and address; skipped (use --all if it is not)")
-        }
+        (false, true) if journal.has_topics && !scope.accepts_doubt() => Err(
+            "its topics are not here, so this may be another cluster with the same ID and \
+                 address; skipped (use --all if it is not)",
+        ),
         (false, has_address) => Ok(has_address),
     }
 }
@@ -84,16 +112,36 @@ pub(crate) async fn clean(
     scope: CleanScope<'_>,
     report: Report<'_>,
 ) -> Result<(), ClusterError> {
-    let mut journals = Vec::from_iter(Journal::all(journals)?.into_iter().filter(|journal| scope.selects(&journal.run)));
-    for (journal, pid) in journals.iter().filter_map(|journal| Some((journal, journal.suspended_process()?))) {
-        let faults = String::from_iter(
-            journal.faults.iter().map(|fault| format!(", and the {} of node {} is in force", fault.action.name(), fault.node)),
-        );
-        report(format!("{}: its process is suspended{faults}; continue it with: kill -CONT {pid}", journal.run));
+    let mut journals = Vec::from_iter(
+        Journal::all(journals)?
+            .into_iter()
+            .filter(|journal| scope.selects(&journal.run)),
+    );
+    for (journal, pid) in journals
+        .iter()
+        .filter_map(|journal| Some((journal, journal.suspended_process()?)))
+    {
+        let faults = String::from_iter(journal.faults.iter().map(|fault| {
+            format!(
+                ", and the {} of node {} is in force",
+                fault.action.name(),
+                fault.node
+            )
+        }));
+        report(format!(
+            "{}: its process is suspended{faults}; continue it with: kill -CONT {pid}",
+            journal.run
+        ));
     }
     let endpoint = &connect(endpoint, &mut journals, scope, report).await?;
     let view = Restorer::new(endpoint).view().await?;
-    let addresses = Vec::from_iter(endpoint.bootstrap.iter().chain(view.brokers.iter().map(|broker| &broker.listener)).cloned());
+    let addresses = Vec::from_iter(
+        endpoint
+            .bootstrap
+            .iter()
+            .chain(view.brokers.iter().map(|broker| &broker.listener))
+            .cloned(),
+    );
     let mut doubted = running_holders(endpoint, &view, &journals, scope, report).await?;
     journals.retain(|journal| !doubted.contains(&journal.run));
     journals.retain(|journal| {
@@ -104,7 +152,10 @@ pub(crate) async fn clean(
         })
     });
     let mut outcome = Ok(());
-    for journal in journals.iter_mut().filter(|journal| scope.skips(journal.liveness()).is_none()) {
+    for journal in journals
+        .iter_mut()
+        .filter(|journal| scope.skips(journal.liveness()).is_none())
+    {
         outcome = outcome.and(undo_faults(endpoint, journal, scope, report).await);
     }
     let (mut runs, unlisted) = Restorer::new(endpoint).leftovers().await?;
@@ -120,22 +171,39 @@ pub(crate) async fn clean(
     }
     for (run, leftovers) in runs {
         let journal = journals.iter_mut().find(|journal| journal.run == run);
-        if journal.is_none() && scope.run.is_none() && !has_checksum(&run, view.cluster_id.as_deref().unwrap_or_default()) {
+        if journal.is_none()
+            && scope.run.is_none()
+            && !has_checksum(&run, view.cluster_id.as_deref().unwrap_or_default())
+        {
             report(format!(
-                "{run}: nothing proves that a run created these; skipped (if one of chaos 0.2.0 or older did, use --run {run})"
+                "{run}: nothing proves that a run created these; skipped (if one of chaos 0.2.0 \
+                 or older did, use --run {run})"
             ));
             report_names(&leftovers, report);
-        } else if let Some(why) = scope.skips(journal.as_ref().map_or(Liveness::Unknown, |journal| journal.liveness())) {
+        } else if let Some(why) = scope.skips(
+            journal
+                .as_ref()
+                .map_or(Liveness::Unknown, |journal| journal.liveness()),
+        ) {
             report(format!("{run}: {why}"));
             report_names(&leftovers, report);
         } else {
-            outcome = outcome.and(remove(endpoint, (&run, journal), &leftovers, scope, report).await);
+            outcome =
+                outcome.and(remove(endpoint, (&run, journal), &leftovers, scope, report).await);
         }
     }
-    outcome.map_err(|error| with_remains(error, journals.iter().filter(|journal| scope.skips(journal.liveness()).is_none())))
+    outcome.map_err(|error| {
+        with_remains(
+            error,
+            journals
+                .iter()
+                .filter(|journal| scope.skips(journal.liveness()).is_none()),
+        )
+    })
 }
 
-/// The runs that hold a lease and answer a ping, among those that would be cleaned although their process cannot be checked from here.
+/// The runs that hold a lease and answer a ping, among those that would be cleaned although their
+/// process cannot be checked from here.
 async fn running_holders(
     endpoint: &ClusterEndpoint,
     view: &ClusterView,
@@ -143,22 +211,39 @@ async fn running_holders(
     scope: CleanScope<'_>,
     report: Report<'_>,
 ) -> Result<Vec<String>, ClusterError> {
-    let admin = endpoint.admin(endpoint.bootstrap.clone()).with_retry_timeout(RETRY_TIMEOUT);
+    let admin = endpoint
+        .admin(endpoint.bootstrap.clone())
+        .with_retry_timeout(RETRY_TIMEOUT);
     let leases = Lease::all_in(view);
     let mut asked = Vec::new();
-    for lease in leases.iter().filter(|lease| scope.accepts_doubt() && scope.selects(lease.run())) {
+    for lease in leases
+        .iter()
+        .filter(|lease| scope.accepts_doubt() && scope.selects(lease.run()))
+    {
         let journal = journals.iter().find(|journal| journal.run == lease.run());
         if journal.is_none_or(|journal| journal.liveness() == Liveness::Unknown) {
             let verb = scope.verb("waiting", "would first wait");
             let seconds = PING_TIMEOUT.as_secs();
-            report(format!("{}: {verb} up to {seconds} s for a sign that its process is running", lease.run()));
-            asked.push(Signals { admin: &admin, lease, config: journal.and_then(|journal| journal.lease_config.as_ref()) });
+            report(format!(
+                "{}: {verb} up to {seconds} s for a sign that its process is running",
+                lease.run()
+            ));
+            asked.push(Signals {
+                admin: &admin,
+                lease,
+                config: journal.and_then(|journal| journal.lease_config.as_ref()),
+            });
         }
     }
     if scope.dry_run {
         return Ok(Vec::new());
     }
-    let answers = join_all(asked.iter().map(|signals| signals.ping(view, &endpoint.clock))).await;
+    let answers = join_all(
+        asked
+            .iter()
+            .map(|signals| signals.ping(view, &endpoint.clock)),
+    )
+    .await;
     let mut running = Vec::new();
     for (Signals { lease, .. }, answer) in asked.iter().zip(answers) {
         let run = lease.run();
@@ -169,25 +254,48 @@ async fn running_holders(
                 report(format!("  lease of {lease}"));
                 running.push(run.to_owned());
             }
-            // Otherwise a user who may only delete, or a stricter topic policy, would leave the cluster locked.
-            Err(error) if error.code().is_some_and(|code| code.is_authorization() || rejects_placement(code)) => {
-                let cannot_ask = format!("{run}: cannot create the topic that asks whether its process is running: {error}");
+            // Otherwise a user who may only delete, or a stricter topic policy, would leave the
+            // cluster locked.
+            Err(error)
+                if error
+                    .code()
+                    .is_some_and(|code| code.is_authorization() || rejects_placement(code)) =>
+            {
+                let cannot_ask = format!(
+                    "{run}: cannot create the topic that asks whether its process is running: \
+                     {error}"
+                );
                 if scope.run.is_some() {
                     report(format!("{cannot_ask}; relying on --run"));
                 } else {
-                    report(format!("{cannot_ask}; skipped (if it has ended, use --run {run})"));
+                    report(format!(
+                        "{cannot_ask}; skipped (if it has ended, use --run {run})"
+                    ));
                     running.push(run.to_owned());
                 }
             }
-            Err(error) => return Err(ClusterError::unusable(format!("cannot ask whether {lease} is running: {error}"))),
+            Err(error) => {
+                return Err(ClusterError::unusable(format!(
+                    "cannot ask whether {lease} is running: {error}"
+                )));
+            }
         }
     }
     Ok(running)
 }
 
-fn with_remains<'a>(error: ClusterError, journals: impl Iterator<Item = &'a Journal>) -> ClusterError {
+fn with_remains<'a>(
+    error: ClusterError,
+    journals: impl Iterator<Item = &'a Journal>,
+) -> ClusterError {
     let remains = String::from_iter(journals.map(Journal::by_hand));
-    if remains.is_empty() { error } else { ClusterError::unusable(format!("{error}\n  try again when that is resolved,{remains}")) }
+    if remains.is_empty() {
+        error
+    } else {
+        ClusterError::unusable(format!(
+            "{error}\n  try again when that is resolved,{remains}"
+        ))
+    }
 }
 
 /// The endpoint with every broker. A fault may have taken the bootstrap servers down.
@@ -201,28 +309,48 @@ async fn connect(
         Ok(connected) => return connected,
         Err(error) => error,
     };
-    let is_own = |journal: &&mut Journal| journal.has_any(&endpoint.bootstrap) && scope.skips(journal.liveness()).is_none();
+    let is_own = |journal: &&mut Journal| {
+        journal.has_any(&endpoint.bootstrap) && scope.skips(journal.liveness()).is_none()
+    };
     let mut own = Vec::from_iter(journals.iter_mut().filter(is_own));
     // Starting the journal's own nodes cannot harm another cluster.
     if !scope.dry_run {
         for journal in &mut own {
             let endpoint = endpoint.with_brokers(&Vec::from_iter(journal.servers()));
-            undo_faults(&endpoint, journal, scope, report).await.map_err(|error| with_remains(error, [&**journal].into_iter()))?;
+            undo_faults(&endpoint, journal, scope, report)
+                .await
+                .map_err(|error| with_remains(error, [&**journal].into_iter()))?;
         }
     }
     if !own.is_empty()
-        && let Ok(connected) = with_all_brokers(&endpoint.with_brokers(&Vec::from_iter(own.iter().flat_map(|one| one.servers())))).await
+        && let Ok(connected) = with_all_brokers(
+            &endpoint.with_brokers(&Vec::from_iter(own.iter().flat_map(|one| one.servers()))),
+        )
+        .await
     {
         return connected;
     }
     Err(with_remains(error, own.iter().map(|journal| &**journal)))
 }
 
-/// The outer error means that no bootstrap server responds, and the inner one that they are not one cluster.
-async fn with_all_brokers(endpoint: &ClusterEndpoint) -> Result<Result<ClusterEndpoint, ClusterError>, ClusterError> {
+/// The outer error means that no bootstrap server responds, and the inner one that they are not one
+/// cluster.
+async fn with_all_brokers(
+    endpoint: &ClusterEndpoint,
+) -> Result<Result<ClusterEndpoint, ClusterError>, ClusterError> {
     let (server, view) = endpoint.first_response().await?;
-    let checked = endpoint.check_one_cluster(server, view.cluster_id.as_deref().unwrap_or_default(), &view.brokers).await;
-    Ok(checked.map(|()| endpoint.with_brokers(&Vec::from_iter(view.brokers.into_iter().map(|broker| broker.listener)))))
+    let checked = endpoint
+        .check_one_cluster(
+            server,
+            view.cluster_id.as_deref().unwrap_or_default(),
+            &view.brokers,
+        )
+        .await;
+    Ok(checked.map(|()| {
+        endpoint.with_brokers(&Vec::from_iter(
+            view.brokers.into_iter().map(|broker| broker.listener),
+        ))
+    }))
 }
 
 fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
@@ -246,18 +374,40 @@ async fn remove(
     report: Report<'_>,
 ) -> Result<(), ClusterError> {
     let mut last_broker = None;
-    for ((broker, name), value) in journal.iter().flat_map(|journal| journal.original_properties()) {
+    for ((broker, name), value) in journal
+        .iter()
+        .flat_map(|journal| journal.original_properties())
+    {
         if last_broker.replace(broker) != Some(broker) {
-            report(format!("{run}: {} the properties of broker {broker}", scope.verb("restoring", "would restore")));
+            report(format!(
+                "{run}: {} the properties of broker {broker}",
+                scope.verb("restoring", "would restore")
+            ));
         }
-        report(format!("  property {name}: {}", value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))));
+        report(format!(
+            "  property {name}: {}",
+            value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))
+        ));
     }
-    let topics = leftovers.topics.iter().filter(|topic| !Lease::includes(topic)).count();
+    let topics = leftovers
+        .topics
+        .iter()
+        .filter(|topic| !Lease::includes(topic))
+        .count();
     let groups = leftovers.groups.len();
-    report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
+    report(format!(
+        "{run}: {} {topics} topics and {groups} groups",
+        scope.verb("deleting", "would delete")
+    ));
     report_names(leftovers, report);
-    for group in journal.iter().flat_map(|journal| &journal.configured_groups) {
-        report(format!("  configuration of the group {}", group.escape_debug()));
+    for group in journal
+        .iter()
+        .flat_map(|journal| &journal.configured_groups)
+    {
+        report(format!(
+            "  configuration of the group {}",
+            group.escape_debug()
+        ));
     }
     if scope.dry_run {
         return Ok(());
@@ -265,10 +415,17 @@ async fn remove(
     let report_wait = |wait| report(format!("{run}: waiting {wait}"));
     let remains = match journal {
         Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await?,
-        None => Restorer::new(endpoint).delete(run, None, report_wait).await?,
+        None => {
+            Restorer::new(endpoint)
+                .delete(run, None, report_wait)
+                .await?
+        }
     };
     if remains == Remains::Topics {
-        report(format!("{run}: its topics stay, because the cluster does not delete topics; it holds no lease now"));
+        report(format!(
+            "{run}: its topics stay, because the cluster does not delete topics; it holds no \
+             lease now"
+        ));
     }
     Ok(())
 }
@@ -280,9 +437,19 @@ async fn undo_faults(
     report: Report<'_>,
 ) -> Result<(), ClusterError> {
     for fault in &journal.faults {
-        report(format!("{}: {} the {} of node {}", journal.run, scope.verb("undoing", "would undo"), fault.action.name(), fault.node));
+        report(format!(
+            "{}: {} the {} of node {}",
+            journal.run,
+            scope.verb("undoing", "would undo"),
+            fault.action.name(),
+            fault.node
+        ));
     }
-    if scope.dry_run { Ok(()) } else { repair_nodes(endpoint, journal).await }
+    if scope.dry_run {
+        Ok(())
+    } else {
+        repair_nodes(endpoint, journal).await
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Acts on the nodes of an existing cluster: through their containers or pods, or through the user's commands.
+//! Acts on the nodes of an existing cluster: through their containers or pods, or through the
+//! user's commands.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
@@ -20,10 +21,19 @@ use crate::subprocess::{self, Capture, Finished};
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The variables from which the Apache, Confluent and Bitnami images read their node ID.
-const ID_VARIABLES: [&str; 4] = ["KAFKA_NODE_ID", "KAFKA_CFG_NODE_ID", "KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID"];
+const ID_VARIABLES: [&str; 4] = [
+    "KAFKA_NODE_ID",
+    "KAFKA_CFG_NODE_ID",
+    "KAFKA_BROKER_ID",
+    "KAFKA_CFG_BROKER_ID",
+];
 
 pub(super) fn has_containers(map: &NodeMap) -> bool {
-    map.compose.is_some() || map.nodes.values().any(|control| matches!(control, NodeControl::Container(_)))
+    map.compose.is_some()
+        || map
+            .nodes
+            .values()
+            .any(|control| matches!(control, NodeControl::Container(_)))
 }
 
 #[derive(Debug)]
@@ -36,65 +46,142 @@ pub(super) struct NodeContainer {
 }
 
 /// The container of each node that has one. `[[node]]` takes precedence over the Compose project.
-pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMap<BrokerId, NodeContainer>, ClusterError> {
+pub(super) async fn containers(
+    map: &NodeMap,
+    daemon: &Daemon,
+) -> Result<BTreeMap<BrokerId, NodeContainer>, ClusterError> {
     let mut controls = map.nodes.clone();
     if let Some(project) = &map.compose {
         for (node, container) in of_project(daemon, project).await? {
-            controls.entry(node).or_insert(NodeControl::Container(container));
+            controls
+                .entry(node)
+                .or_insert(NodeControl::Container(container));
         }
     }
     let mut containers = BTreeMap::new();
     for (node, control) in controls {
         if let NodeControl::Container(name) = control {
-            containers.insert(node, usable(node, &name, if_exists(daemon.inspect(&name).await)?).map_err(ClusterError::misuse)?);
+            containers.insert(
+                node,
+                usable(node, &name, if_exists(daemon.inspect(&name).await)?)
+                    .map_err(ClusterError::misuse)?,
+            );
         }
     }
     Ok(containers)
 }
 
 /// The running containers of a Compose project that have a node ID.
-async fn of_project(daemon: &Daemon, project: &str) -> Result<BTreeMap<BrokerId, String>, ClusterError> {
+async fn of_project(
+    daemon: &Daemon,
+    project: &str,
+) -> Result<BTreeMap<BrokerId, String>, ClusterError> {
     let filters = HashMap::from([("label", vec![format!("{PROJECT_LABEL}={project}")])]);
-    let listed = daemon.client().list_containers(Some(ListContainersOptionsBuilder::new().filters(&filters).build())).await;
+    let listed = daemon
+        .client()
+        .list_containers(Some(
+            ListContainersOptionsBuilder::new()
+                .filters(&filters)
+                .build(),
+        ))
+        .await;
     let mut nodes = BTreeMap::new();
-    for id in listed.map_err(engine_error("list the containers"))?.into_iter().filter_map(|container| container.id) {
-        let Some(container) = if_exists(daemon.inspect(&id).await)? else { continue };
-        let Some(node) = node_id(&container) else { continue };
-        if nodes.insert(node, container.name.map_or(id, |name| name.trim_start_matches('/').to_owned())).is_some() {
-            let reason = format!("the Compose project `{project}` has several containers with node ID {node}; map the nodes with [[node]]");
+    for id in listed
+        .map_err(engine_error("list the containers"))?
+        .into_iter()
+        .filter_map(|container| container.id)
+    {
+        let Some(container) = if_exists(daemon.inspect(&id).await)? else {
+            continue;
+        };
+        let Some(node) = node_id(&container) else {
+            continue;
+        };
+        if nodes
+            .insert(
+                node,
+                container
+                    .name
+                    .map_or(id, |name| name.trim_start_matches('/').to_owned()),
+            )
+            .is_some()
+        {
+            let reason = format!(
+                "the Compose project `{project}` has several containers with node ID {node}; map \
+                 the nodes with [[node]]"
+            );
             return Err(ClusterError::misuse(reason));
         }
     }
     if nodes.is_empty() {
         let hint = "check the name with `docker compose ls`, or map the nodes with [[node]]";
-        return Err(ClusterError::misuse(format!("the Compose project `{project}` has no running container with KAFKA_NODE_ID; {hint}")));
+        return Err(ClusterError::misuse(format!(
+            "the Compose project `{project}` has no running container with KAFKA_NODE_ID; {hint}"
+        )));
     }
     Ok(nodes)
 }
 
 fn node_id(container: &ContainerInspectResponse) -> Option<BrokerId> {
     let variables = container.config.as_ref()?.env.as_ref()?;
-    let value = |name: &str| variables.iter().find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='));
-    ID_VARIABLES.into_iter().find_map(|name| value(name)?.trim().parse().ok()).map(BrokerId)
+    let value = |name: &str| {
+        variables
+            .iter()
+            .find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
+    };
+    ID_VARIABLES
+        .into_iter()
+        .find_map(|name| value(name)?.trim().parse().ok())
+        .map(BrokerId)
 }
 
 /// The container, if faults on it can be undone.
-fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse>) -> Result<NodeContainer, String> {
-    let unusable = |why: &str| format!("node {node} is mapped to the container {name}, which {why}");
-    let container = container.ok_or_else(|| unusable("does not exist; check the name with `docker ps`"))?;
-    if container.state.as_ref().is_none_or(|state| state.running != Some(true) || state.paused == Some(true)) {
+fn usable(
+    node: BrokerId,
+    name: &str,
+    container: Option<ContainerInspectResponse>,
+) -> Result<NodeContainer, String> {
+    let unusable =
+        |why: &str| format!("node {node} is mapped to the container {name}, which {why}");
+    let container =
+        container.ok_or_else(|| unusable("does not exist; check the name with `docker ps`"))?;
+    if container
+        .state
+        .as_ref()
+        .is_none_or(|state| state.running != Some(true) || state.paused == Some(true))
+    {
         return Err(unusable("is not running; start it first"));
     }
-    if container.host_config.as_ref().is_some_and(|host| host.auto_remove == Some(true)) {
-        return Err(unusable("would be removed when it stops; create it without --rm"));
+    if container
+        .host_config
+        .as_ref()
+        .is_some_and(|host| host.auto_remove == Some(true))
+    {
+        return Err(unusable(
+            "would be removed when it stops; create it without --rm",
+        ));
     }
     if let Some(other) = node_id(&container).filter(|id| *id != node) {
         return Err(unusable(&format!("runs node {other}; correct [[node]]")));
     }
     let host = container.host_config.unwrap_or_default();
-    let mounts = host.mounts.into_iter().flatten().filter(|mount| mount.typ == Some(MountType::TMPFS)).filter_map(|mount| mount.target);
-    let in_memory = host.tmpfs.unwrap_or_default().into_keys().chain(mounts).collect();
-    Ok(NodeContainer { id: container.id.ok_or_else(|| unusable("has no ID"))?, name: name.to_owned(), in_memory })
+    let mounts = host
+        .mounts
+        .into_iter()
+        .flatten()
+        .filter(|mount| mount.typ == Some(MountType::TMPFS))
+        .filter_map(|mount| mount.target);
+    let in_memory = host
+        .tmpfs
+        .unwrap_or_default()
+        .into_keys()
+        .chain(mounts)
+        .collect();
+    Ok(NodeContainer {
+        id: container.id.ok_or_else(|| unusable("has no ID"))?,
+        name: name.to_owned(),
+        in_memory,
+    })
 }
 
 /// The connections through which a run acts on nodes. A cleanup after the run has none.
@@ -107,7 +194,11 @@ pub(super) struct RuntimeClients {
 impl RuntimeClients {
     /// Describes the engine or Kubernetes context, worded to follow "in the".
     pub(super) fn context(&self) -> Option<String> {
-        let engine = || self.daemon.as_ref().map(|daemon| format!("container engine at {}", daemon.address()));
+        let engine = || {
+            self.daemon
+                .as_ref()
+                .map(|daemon| format!("container engine at {}", daemon.address()))
+        };
         self.pods.as_ref().map(BrokerPods::context).or_else(engine)
     }
 }
@@ -122,38 +213,69 @@ pub(super) struct ControlledNode<'a> {
 
 impl ControlledNode<'_> {
     async fn handle(&self, container: &str) -> Result<ContainerHandle, ClusterError> {
-        let daemon = if let Some(daemon) = &self.clients.daemon { daemon.clone() } else { Daemon::connect().await? };
-        Ok(ContainerHandle { daemon, container: container.to_owned(), node: self.node })
+        let daemon = if let Some(daemon) = &self.clients.daemon {
+            daemon.clone()
+        } else {
+            Daemon::connect().await?
+        };
+        Ok(ContainerHandle {
+            daemon,
+            container: container.to_owned(),
+            node: self.node,
+        })
     }
 
     pub(super) async fn state(&self) -> Result<Option<NodeState>, ClusterError> {
-        let NodeControl::Container(container) = self.control else { return Ok(None) };
+        let NodeControl::Container(container) = self.control else {
+            return Ok(None);
+        };
         self.handle(container).await?.state().await.map(Some)
     }
 
-    /// The output of a script that runs beside the node's process. `None`: the node has commands without `shell`.
+    /// The output of a script that runs beside the node's process. `None`: the node has commands
+    /// without `shell`.
     pub(super) async fn shell(&self, script: &str) -> Result<Option<String>, ClusterError> {
         Ok(Some(match (self.control, &self.clients.pods) {
             (NodeControl::Container(container), _) => {
-                let (_, output) = self.handle(container).await?.daemon.shell(container, None, script).await?;
+                let (_, output) = self
+                    .handle(container)
+                    .await?
+                    .daemon
+                    .shell(container, None, script)
+                    .await?;
                 String::from_utf8_lossy(&output).into_owned()
             }
             (NodeControl::Pod(name), Some(pods)) => pods.shell(name, script).await?,
             (NodeControl::Commands { shell, secrets, .. }, _) if !shell.is_empty() => {
-                let failed = |why| ClusterError::unusable(format!("the `shell` command of node {} {why}", self.node));
-                run(shell, script, self.directory, COMMAND_TIMEOUT, secrets).await.map_err(failed)?
+                let failed = |why| {
+                    ClusterError::unusable(format!(
+                        "the `shell` command of node {} {why}",
+                        self.node
+                    ))
+                };
+                run(shell, script, self.directory, COMMAND_TIMEOUT, secrets)
+                    .await
+                    .map_err(failed)?
             }
             _ => return Ok(None),
         }))
     }
 
     /// Returns when the action is complete. Repairs are idempotent.
-    pub(super) async fn perform(&self, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
+    pub(super) async fn perform(
+        &self,
+        action: NodeAction,
+        grace: Duration,
+    ) -> Result<(), ClusterError> {
         let (commands, secrets) = match self.control {
-            NodeControl::Commands { commands, secrets, .. } => (commands, secrets),
+            NodeControl::Commands {
+                commands, secrets, ..
+            } => (commands, secrets),
             // Kubernetes repairs a pod without a connection to it.
             NodeControl::Pod(name) => {
-                let Some(pods) = &self.clients.pods else { return Ok(()) };
+                let Some(pods) = &self.clients.pods else {
+                    return Ok(());
+                };
                 return pods.perform(name, action, grace).await;
             }
             NodeControl::Container(container) => {
@@ -162,8 +284,14 @@ impl ControlledNode<'_> {
                     NodeAction::Kill => handle.kill().await,
                     NodeAction::Stop => handle.stop(grace).await,
                     NodeAction::Pause => handle.pause().await,
-                    NodeAction::Start if matches!(handle.state().await?, NodeState::Exited { .. }) => handle.start().await,
-                    NodeAction::Unpause if handle.state().await? == NodeState::Paused => handle.unpause().await,
+                    NodeAction::Start
+                        if matches!(handle.state().await?, NodeState::Exited { .. }) =>
+                    {
+                        handle.start().await
+                    }
+                    NodeAction::Unpause if handle.state().await? == NodeState::Paused => {
+                        handle.unpause().await
+                    }
                     NodeAction::Start | NodeAction::Unpause => Ok(()),
                 };
             }
@@ -172,18 +300,34 @@ impl ControlledNode<'_> {
         run(words, "", self.directory, grace + COMMAND_TIMEOUT, secrets)
             .await
             .map(drop)
-            .map_err(|why| ClusterError::unusable(format!("the `{}` command of node {} {why}", action.name(), self.node)))
+            .map_err(|why| {
+                ClusterError::unusable(format!(
+                    "the `{}` command of node {} {why}",
+                    action.name(),
+                    self.node
+                ))
+            })
     }
 }
 
 /// Runs a command and returns its output. The error is worded to follow "the command".
-async fn run(words: &[String], input: &str, directory: &Path, within: Duration, secrets: &[String]) -> Result<String, String> {
+async fn run(
+    words: &[String],
+    input: &str,
+    directory: &Path,
+    within: Duration,
+    secrets: &[String],
+) -> Result<String, String> {
     let (program, arguments) = words.split_first().ok_or("is missing")?;
     let mut command = Command::new(program);
     // Its own process group keeps the terminal's Ctrl-C from interrupting it half-way.
-    command.args(arguments).current_dir(directory).process_group(0);
+    command
+        .args(arguments)
+        .current_dir(directory)
+        .process_group(0);
     let finished = subprocess::run(command, input, Capture::StdoutAndStderr, within).await;
-    let Finished { status, output } = finished.map_err(|error| format!("cannot be started: {error}"))?;
+    let Finished { status, output } =
+        finished.map_err(|error| format!("cannot be started: {error}"))?;
     let problem = match status {
         Some(status) if status.success() => return Ok(output),
         Some(status) => format!("failed ({status})"),
@@ -200,29 +344,65 @@ mod tests {
     #[test]
     fn only_a_container_that_survives_a_fault_and_runs_that_node_is_usable() {
         for (json, expected) in [
-            (r#"{"Id":"c9","State":{"Running":true},"Config":{"Env":["KAFKA_NODE_ID_X=5","KAFKA_CFG_NODE_ID=2"]}}"#, "c9"),
+            (
+                r#"{"Id":"c9","State":{"Running":true},"Config":{"Env":["KAFKA_NODE_ID_X=5","KAFKA_CFG_NODE_ID=2"]}}"#,
+                "c9",
+            ),
             (r#"{"Id":"c9","State":{"Running":true}}"#, "c9"),
-            (r#"{"Id":"c9","State":{"Running":true},"Config":{"Env":["KAFKA_NODE_ID=3"]}}"#, "runs node 3"),
-            (r#"{"Id":"c9","State":{"Running":true},"HostConfig":{"AutoRemove":true}}"#, "without --rm"),
-            (r#"{"Id":"c9","State":{"Running":true,"Paused":true}}"#, "is not running"),
+            (
+                r#"{"Id":"c9","State":{"Running":true},"Config":{"Env":["KAFKA_NODE_ID=3"]}}"#,
+                "runs node 3",
+            ),
+            (
+                r#"{"Id":"c9","State":{"Running":true},"HostConfig":{"AutoRemove":true}}"#,
+                "without --rm",
+            ),
+            (
+                r#"{"Id":"c9","State":{"Running":true,"Paused":true}}"#,
+                "is not running",
+            ),
             ("null", "does not exist"),
         ] {
-            let outcome = usable(BrokerId(2), "k", serde_json::from_str(json).unwrap()).map(|container| container.id);
+            let outcome = usable(BrokerId(2), "k", serde_json::from_str(json).unwrap())
+                .map(|container| container.id);
             assert_eq!(outcome.is_ok(), expected == "c9", "{json}");
-            assert!(outcome.unwrap_or_else(|why| why).contains(expected), "{json}");
+            assert!(
+                outcome.unwrap_or_else(|why| why).contains(expected),
+                "{json}"
+            );
         }
     }
 
     #[tokio::test]
     async fn a_failed_command_shows_its_last_line_without_secrets() {
-        let words = ["sh", "-c", "echo first; echo denied for \"$0\" >&2; exit 3", "made-up; true"].map(str::to_owned);
-        let error = run(&words, "", Path::new("."), COMMAND_TIMEOUT, &["made-up; true".to_owned()]).await.unwrap_err();
+        let words = [
+            "sh",
+            "-c",
+            "echo first; echo denied for \"$0\" >&2; exit 3",
+            "made-up; true",
+        ]
+        .map(str::to_owned);
+        let error = run(
+            &words,
+            "",
+            Path::new("."),
+            COMMAND_TIMEOUT,
+            &["made-up; true".to_owned()],
+        )
+        .await
+        .unwrap_err();
         assert_eq!(error, "failed (exit status: 3): denied for ********");
         assert!(
-            run(&["./no-such-program".to_owned()], "", Path::new("."), COMMAND_TIMEOUT, &[])
-                .await
-                .unwrap_err()
-                .contains("cannot be started")
+            run(
+                &["./no-such-program".to_owned()],
+                "",
+                Path::new("."),
+                COMMAND_TIMEOUT,
+                &[]
+            )
+            .await
+            .unwrap_err()
+            .contains("cannot be started")
         );
     }
 }

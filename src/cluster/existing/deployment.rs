@@ -1,4 +1,5 @@
-//! An existing cluster during a run. Every node fault passes the guard, and goes through the journal.
+//! An existing cluster during a run. Every node fault passes the guard, and goes through the
+//! journal.
 
 mod polling;
 
@@ -27,8 +28,8 @@ use crate::clock::Moment;
 use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
-    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, Progress, ProgressFn, RunId, SavedLogs,
-    UpOptions, remove,
+    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage,
+    Progress, ProgressFn, RunId, SavedLogs, UpOptions, remove,
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
@@ -76,7 +77,12 @@ struct FaultState {
 impl FaultState {
     /// The nodes that have a fault of the run, are about to, or are not back yet.
     fn down(&self) -> BTreeSet<BrokerId> {
-        self.journal.faults.iter().map(|fault| fault.node).chain(self.admitted.iter().copied()).collect_tree()
+        self.journal
+            .faults
+            .iter()
+            .map(|fault| fault.node)
+            .chain(self.admitted.iter().copied())
+            .collect_tree()
     }
 }
 
@@ -90,8 +96,12 @@ impl GroupJournal {
     /// Returns whether the group is in the journal.
     pub(crate) fn add(&self, group: &str) -> bool {
         let journal = &mut self.0.state().journal;
-        let has_room = journal.configured_groups.len() < Self::GROUPS_MAX || journal.configured_groups.contains(group);
-        has_room && journal.update(|journal| _ = journal.configured_groups.insert(group.to_owned())).is_ok()
+        let has_room = journal.configured_groups.len() < Self::GROUPS_MAX
+            || journal.configured_groups.contains(group);
+        has_room
+            && journal
+                .update(|journal| _ = journal.configured_groups.insert(group.to_owned()))
+                .is_ok()
     }
 }
 
@@ -100,8 +110,17 @@ impl ActionContext {
         self.state.lock()
     }
 
-    async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
-        let controlled = self.mapping.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
+    async fn perform(
+        &self,
+        node: BrokerId,
+        is_broker: bool,
+        action: NodeAction,
+        grace: Duration,
+    ) -> Result<(), ClusterError> {
+        let controlled = self
+            .mapping
+            .controlled(node)
+            .ok_or(ClusterError::NoSuchNode(node))?;
         let set_stage = |is_selected: &dyn Fn(&NodeFault) -> bool, stage| {
             let faults = |journal: &mut Journal| {
                 for fault in journal.faults.iter_mut().filter(|fault| is_selected(fault)) {
@@ -112,17 +131,29 @@ impl ActionContext {
         };
         if action.repair().is_none() {
             controlled.perform(action, grace).await?;
-            set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), FaultStage::Repairing);
+            set_stage(
+                &|fault| fault.node == node && fault.action.repair() == Some(action),
+                FaultStage::Repairing,
+            );
             return Ok(());
         }
         let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == FaultStage::Begun;
         {
             let mut state = self.state();
             if !state.admitted.remove(&node) {
-                return Err(ClusterError::unusable(format!("the {} of node {node} has not passed the guard", action.name())));
+                return Err(ClusterError::unusable(format!(
+                    "the {} of node {node} has not passed the guard",
+                    action.name()
+                )));
             }
             let written = state.journal.update(|journal| {
-                journal.faults.push(NodeFault { node, action, grace, control: controlled.control.clone(), stage: FaultStage::Begun });
+                journal.faults.push(NodeFault {
+                    node,
+                    action,
+                    grace,
+                    control: controlled.control.clone(),
+                    stage: FaultStage::Begun,
+                });
                 if is_broker {
                     journal.disturbed.insert(node);
                 }
@@ -131,7 +162,14 @@ impl ActionContext {
             written.inspect_err(|_| state.journal.forget(node, is_begun))?;
         }
         let outcome = controlled.perform(action, grace).await;
-        set_stage(&is_begun, if outcome.is_ok() { FaultStage::Done } else { FaultStage::Failed });
+        set_stage(
+            &is_begun,
+            if outcome.is_ok() {
+                FaultStage::Done
+            } else {
+                FaultStage::Failed
+            },
+        );
         outcome
     }
 }
@@ -146,9 +184,21 @@ impl ExistingCluster {
         (journal, admission): (Journal, Admission),
         progress: Arc<ProgressFn>,
     ) -> Self {
-        let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect_tree();
-        let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
-        let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
+        let node_locks = mapping
+            .controls
+            .keys()
+            .map(|node| (*node, Arc::default()))
+            .collect_tree();
+        let state = Mutex::new(FaultState {
+            journal,
+            admitted: BTreeSet::new(),
+            repaired_at: BTreeMap::new(),
+        });
+        let shared = Arc::new(ActionContext {
+            mapping,
+            has_topics: needs.keeps_topics,
+            state,
+        });
         let contact = Contact::new(&endpoint, &survey);
         Self {
             endpoint,
@@ -171,17 +221,37 @@ impl ExistingCluster {
         self.survey.brokers.iter().any(|broker| broker.id == node)
     }
 
-    /// The action completes even if the caller is cancelled: a stop that outlived its repair would leave the node down.
+    /// The action completes even if the caller is cancelled: a stop that outlived its repair would
+    /// leave the node down.
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
         Box::pin(async move {
-            let lock = Arc::clone(self.node_locks.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;
+            let lock = Arc::clone(
+                self.node_locks
+                    .get(&node)
+                    .ok_or(ClusterError::NoSuchNode(node))?,
+            )
+            .lock_owned()
+            .await;
             let shared = Arc::clone(&self.shared);
             let is_broker = self.is_broker(node);
             if action.repair().is_none() {
-                shared.state().repaired_at.insert(node, self.endpoint.clock.now());
+                shared
+                    .state()
+                    .repaired_at
+                    .insert(node, self.endpoint.clock.now());
             }
-            let task = tokio::spawn(async move { shared.perform(node, is_broker, action, grace).inspect(|_| drop(lock)).await });
-            task.await.map_err(|error| ClusterError::unusable(format!("the {} of node {node} ended early: {error}", action.name())))?
+            let task = tokio::spawn(async move {
+                shared
+                    .perform(node, is_broker, action, grace)
+                    .inspect(|_| drop(lock))
+                    .await
+            });
+            task.await.map_err(|error| {
+                ClusterError::unusable(format!(
+                    "the {} of node {node} ended early: {error}",
+                    action.name()
+                ))
+            })?
         })
     }
 
@@ -189,15 +259,35 @@ impl ExistingCluster {
         let _one_at_a_time = self.deciding.lock().await;
         let faults = || {
             let state = self.shared.state();
-            (state.down(), state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
+            (
+                state.down(),
+                state
+                    .journal
+                    .faults
+                    .iter()
+                    .any(|fault| fault.stage == FaultStage::Repairing),
+            )
         };
-        let candidate = Candidate::new(node, action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node));
-        let guard = SafetyCheck { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
-        // A container is identified by its ID, but the name of a pod or machine may now refer to another one.
-        if !matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_))) {
+        let candidate = Candidate::new(
+            node,
+            action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node),
+        );
+        let guard = SafetyCheck {
+            endpoint: &self.endpoint,
+            survey: &self.survey,
+            prefix: &prefix_of(self.run.as_str()),
+        };
+        // A container is identified by its ID, but the name of a pod or machine may now refer to
+        // another one.
+        if !matches!(
+            self.shared.mapping.controls.get(&node),
+            Some(NodeControl::Container(_))
+        ) {
             self.shared.mapping.storage_of(node, None).await?;
         }
-        guard.wait_until_safe(&[candidate], &faults, &|_| {}).await?;
+        guard
+            .wait_until_safe(&[candidate], &faults, &|_| {})
+            .await?;
         self.shared.state().admitted.insert(node);
         Ok(())
     }
@@ -207,7 +297,10 @@ impl ExistingCluster {
             drop(lock.lock().await);
         }
         let mut journal = self.shared.state().journal.clone();
-        let endpoint = || ClusterEndpoint { bootstrap: self.contact.servers(), ..self.endpoint.clone() };
+        let endpoint = || ClusterEndpoint {
+            bootstrap: self.contact.servers(),
+            ..self.endpoint.clone()
+        };
         let repaired = repair_nodes(&endpoint(), &mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
         let removed = match &self.shared.mapping.clients.daemon {
@@ -215,13 +308,23 @@ impl ExistingCluster {
             None => Ok(()),
         };
         let restored = match self.contact.until_reached().await {
-            Ok(()) => Restorer::new(&endpoint()).finish(&mut journal, |missing| (self.progress)(Progress::Waiting { missing })).await,
-            Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
+            Ok(()) => {
+                Restorer::new(&endpoint())
+                    .finish(&mut journal, |missing| {
+                        (self.progress)(Progress::Waiting { missing })
+                    })
+                    .await
+            }
+            Err(why) => Err(ClusterError::unusable(format!(
+                "cannot restore the cluster: {why}"
+            ))),
         };
         self.shared.state().journal = journal;
         self.answering.lock().take();
         if repaired.and(restored)? == Remains::Topics && !self.survey.is_deletion_disabled {
-            return Err(ClusterError::unusable("the run's topics stay, because the cluster has stopped deleting topics".to_owned()));
+            return Err(ClusterError::unusable(
+                "the run's topics stay, because the cluster has stopped deleting topics".to_owned(),
+            ));
         }
         removed
     }
@@ -249,7 +352,11 @@ impl Cluster for ExistingCluster {
     }
 
     fn restart_time(&self) -> Duration {
-        if self.shared.mapping.clients.pods.is_some() { RESTART_TIMEOUT } else { Duration::ZERO }
+        if self.shared.mapping.clients.pods.is_some() {
+            RESTART_TIMEOUT
+        } else {
+            Duration::ZERO
+        }
     }
 
     fn pause(&self, node: BrokerId) -> Operation<'_, ()> {
@@ -268,21 +375,39 @@ impl Cluster for ExistingCluster {
                 return Ok(state);
             }
             let journal = &self.shared.state().journal;
-            Ok(match journal.faults.iter().rfind(|fault| fault.node == node && fault.stage == FaultStage::Done).map(|fault| fault.action) {
-                None => NodeState::Running,
-                Some(NodeAction::Pause) => NodeState::Paused,
-                Some(_) => NodeState::Exited { code: -1 },
-            })
+            Ok(
+                match journal
+                    .faults
+                    .iter()
+                    .rfind(|fault| fault.node == node && fault.stage == FaultStage::Done)
+                    .map(|fault| fault.action)
+                {
+                    None => NodeState::Running,
+                    Some(NodeAction::Pause) => NodeState::Paused,
+                    Some(_) => NodeState::Exited { code: -1 },
+                },
+            )
         })
     }
 
     fn observes_process(&self, node: BrokerId) -> bool {
-        matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_)))
+        matches!(
+            self.shared.mapping.controls.get(&node),
+            Some(NodeControl::Container(_))
+        )
     }
 
-    fn before_config_change(&self, broker: BrokerId, ConfigChange { set, unset }: &ConfigChange) -> Result<(), ClusterError> {
+    fn before_config_change(
+        &self,
+        broker: BrokerId,
+        ConfigChange { set, unset }: &ConfigChange,
+    ) -> Result<(), ClusterError> {
         self.shared.state().journal.update(|journal| {
-            journal.configs.push(ConfigRestore { broker, set: set.clone(), unset: unset.clone() });
+            journal.configs.push(ConfigRestore {
+                broker,
+                set: set.clone(),
+                unset: unset.clone(),
+            });
             journal.has_topics = self.shared.has_topics;
         })
     }
@@ -301,7 +426,10 @@ impl Cluster for ExistingCluster {
     }
 
     fn logs(&self, _: BrokerId) -> Operation<'_, Vec<u8>> {
-        ready(Err(ClusterError::Unsupported("read broker logs".to_owned()))).boxed()
+        ready(Err(ClusterError::Unsupported(
+            "read broker logs".to_owned(),
+        )))
+        .boxed()
     }
 
     fn disconnect(&self, _: BrokerId) -> Operation<'_, ()> {
@@ -317,7 +445,10 @@ impl Cluster for ExistingCluster {
     }
 
     fn usual_limits(&self) -> Limits {
-        Limits { cpu_thousandths: None, memory_bytes: None }
+        Limits {
+            cpu_thousandths: None,
+            memory_bytes: None,
+        }
     }
 
     fn limits(&self, _: BrokerId) -> Operation<'_, Limits> {
@@ -347,11 +478,21 @@ impl Deployment for ExistingCluster {
     }
 
     fn versions(&self) -> Vec<(String, String)> {
-        self.shared.mapping.clients.daemon.iter().map(|daemon| ("docker".to_owned(), daemon.version().to_owned())).collect()
+        self.shared
+            .mapping
+            .clients
+            .daemon
+            .iter()
+            .map(|daemon| ("docker".to_owned(), daemon.version().to_owned()))
+            .collect()
     }
 
     fn warnings(&self) -> Vec<String> {
-        [super::warnings(&self.shared.mapping, &self.survey, &self.needs), self.admission.warnings.clone()].concat()
+        [
+            super::warnings(&self.shared.mapping, &self.survey, &self.needs),
+            self.admission.warnings.clone(),
+        ]
+        .concat()
     }
 
     fn unkillable_nodes(&self) -> Vec<BrokerId> {
@@ -359,7 +500,10 @@ impl Deployment for ExistingCluster {
     }
 
     fn topology(&self) -> Vec<String> {
-        self.shared.mapping.topology(&self.endpoint, &self.survey).lines()
+        self.shared
+            .mapping
+            .topology(&self.endpoint, &self.survey)
+            .lines()
     }
 
     fn needs_lease(&self) -> bool {
@@ -368,12 +512,25 @@ impl Deployment for ExistingCluster {
 
     fn take_lease(&self) -> Operation<'_, ()> {
         Box::pin(async {
-            let Some(claim) = &self.admission.claim else { return Ok(()) };
-            let admin = self.endpoint.admin(self.survey.listeners()).with_retry_timeout(RETRY_TIMEOUT);
-            let answering = AbortOnDropHandle::new(tokio::spawn(answer_pings(admin, claim.clone())));
+            let Some(claim) = &self.admission.claim else {
+                return Ok(());
+            };
+            let admin = self
+                .endpoint
+                .admin(self.survey.listeners())
+                .with_retry_timeout(RETRY_TIMEOUT);
+            let answering =
+                AbortOnDropHandle::new(tokio::spawn(answer_pings(admin, claim.clone())));
             *self.answering.lock() = Some(answering);
             let journals = self.shared.state().journal.folder();
-            Claimant { endpoint: &self.endpoint, survey: &self.survey, journals: &journals, run: self.run.as_str() }.take(claim).await
+            Claimant {
+                endpoint: &self.endpoint,
+                survey: &self.survey,
+                journals: &journals,
+                run: self.run.as_str(),
+            }
+            .take(claim)
+            .await
         })
     }
 
@@ -382,13 +539,36 @@ impl Deployment for ExistingCluster {
     }
 
     fn identify_nodes(&self) -> Operation<'_, ()> {
-        let Self { endpoint, survey, needs, run, .. } = self;
-        Box::pin(Marker { endpoint, survey, mapping: &self.shared.mapping, needs, run }.verify_identity())
+        let Self {
+            endpoint,
+            survey,
+            needs,
+            run,
+            ..
+        } = self;
+        Box::pin(
+            Marker {
+                endpoint,
+                survey,
+                mapping: &self.shared.mapping,
+                needs,
+                run,
+            }
+            .verify_identity(),
+        )
     }
 
     fn until_lost(&self) -> BoxFuture<'_, Option<String>> {
-        let are_all_faulted = || self.survey.brokers.iter().all(|broker| self.shared.state().journal.disturbed.contains(&broker.id));
-        self.contact.until_lost(move || self.needs.is_watch || are_all_faulted()).map(Some).boxed()
+        let are_all_faulted = || {
+            self.survey
+                .brokers
+                .iter()
+                .all(|broker| self.shared.state().journal.disturbed.contains(&broker.id))
+        };
+        self.contact
+            .until_lost(move || self.needs.is_watch || are_all_faulted())
+            .map(Some)
+            .boxed()
     }
 
     fn current_servers(&self) -> Option<Vec<HostPort>> {
@@ -411,9 +591,18 @@ impl Deployment for ExistingCluster {
         Box::pin(async move {
             let due = {
                 let state = self.shared.state();
-                let is_due = state.repaired_at.get(&node).is_some_and(|at| self.endpoint.clock.now().since(*at) >= REPEAT_INTERVAL);
-                let fault = state.journal.faults.iter().rfind(|fault| fault.node == node);
-                let Some(fault) = fault.filter(|fault| fault.stage == FaultStage::Repairing) else { return Ok(false) };
+                let is_due = state
+                    .repaired_at
+                    .get(&node)
+                    .is_some_and(|at| self.endpoint.clock.now().since(*at) >= REPEAT_INTERVAL);
+                let fault = state
+                    .journal
+                    .faults
+                    .iter()
+                    .rfind(|fault| fault.node == node);
+                let Some(fault) = fault.filter(|fault| fault.stage == FaultStage::Repairing) else {
+                    return Ok(false);
+                };
                 fault.action.repair().filter(|_| is_due)
             };
             if let Some(repair) = due {
@@ -426,14 +615,29 @@ impl Deployment for ExistingCluster {
     fn confirm_repair(&self, node: BrokerId) -> Operation<'_, ()> {
         Box::pin(async move {
             let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
-            check_rejoined(&endpoint, &self.survey.cluster_id, node, self.is_broker(node)).await.map_err(ClusterError::unusable)?;
-            self.shared.state().journal.note(|journal| journal.forget(node, |fault| fault.stage == FaultStage::Repairing));
+            check_rejoined(
+                &endpoint,
+                &self.survey.cluster_id,
+                node,
+                self.is_broker(node),
+            )
+            .await
+            .map_err(ClusterError::unusable)?;
+            self.shared
+                .state()
+                .journal
+                .note(|journal| journal.forget(node, |fault| fault.stage == FaultStage::Repairing));
             Ok(())
         })
     }
 
     fn guests(&self) -> Option<GuestHost> {
-        self.shared.mapping.clients.daemon.clone().map(|daemon| GuestHost::new(daemon, self.run.clone()))
+        self.shared
+            .mapping
+            .clients
+            .daemon
+            .clone()
+            .map(|daemon| GuestHost::new(daemon, self.run.clone()))
     }
 
     fn kept_as(&self) -> Option<&RunId> {
@@ -453,7 +657,10 @@ impl Deployment for ExistingCluster {
     }
 
     fn reset(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, ()> {
-        ready(Err(ClusterError::Unsupported("reset the cluster".to_owned()))).boxed()
+        ready(Err(ClusterError::Unsupported(
+            "reset the cluster".to_owned(),
+        )))
+        .boxed()
     }
 
     /// The logs of an existing cluster are not collected.
@@ -462,11 +669,21 @@ impl Deployment for ExistingCluster {
     }
 
     fn teardown(&self) -> Operation<'_, ()> {
-        let server = self.endpoint.bootstrap.first().map(ToString::to_string).unwrap_or_default();
+        let server = self
+            .endpoint
+            .bootstrap
+            .first()
+            .map(ToString::to_string)
+            .unwrap_or_default();
         let with_hint = move |error| {
             let left = self.shared.state().journal.by_hand();
-            ClusterError::unusable(format!("{error}\n  try again with: chaos clean --bootstrap {server} --run {}{left}", self.run))
+            ClusterError::unusable(format!(
+                "{error}\n  try again with: chaos clean --bootstrap {server} --run {}{left}",
+                self.run
+            ))
         };
-        self.restore().map(|restored| restored.map_err(with_hint)).boxed()
+        self.restore()
+            .map(|restored| restored.map_err(with_hint))
+            .boxed()
     }
 }

@@ -1,7 +1,8 @@
-//! The safety check before node faults. It reads the cluster state that `tolerance` needs, and verifies that every partition is visible.
-//! Read-only.
+//! The safety check before node faults. It reads the cluster state that `tolerance` needs, and
+//! verifies that every partition is visible. Read-only.
 //!
-//! Metadata responses omit the topics that the user may not describe. DescribeLogDirs lists all of them, so the two are compared.
+//! Metadata responses omit the topics that the user may not describe. DescribeLogDirs lists all of
+//! them, so the two are compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +29,8 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(6);
 /// Limits the topics per request, because brokers log each denial.
 const REQUESTED_BY_NAME_MAX: usize = 100;
 
-const REQUIRED_ACLS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
+const REQUIRED_ACLS: &str =
+    "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
 
 const REDPANDA: &str = "redpanda.";
 
@@ -39,7 +41,9 @@ fn missing_acl(what: &str) -> Blocker {
 fn failed(doing: &'static str) -> impl Fn(AdminError) -> Blocker {
     move |error| match error {
         _ if error.is_authorization() => missing_acl("Describe on the cluster"),
-        AdminError::Rpc(RpcError::Unsupported { .. }) => Blocker::Final(format!("cannot {doing}: {error}")),
+        AdminError::Rpc(RpcError::Unsupported { .. }) => {
+            Blocker::Final(format!("cannot {doing}: {error}"))
+        }
         _ => Blocker::Passing(format!("cannot {doing}: {error}")),
     }
 }
@@ -61,19 +65,33 @@ pub(crate) type Waiting<'a> = &'a (dyn Fn(String) + Sync);
 impl SafetyCheck<'_> {
     /// For a dry run, which does not wait.
     pub(super) async fn check_now(self, candidates: &[Candidate]) -> Result<(), ClusterError> {
-        self.check(candidates, &BTreeSet::new()).await.map_err(|blocker| {
-            ClusterError::unusable(match blocker {
-                Blocker::Passing(why) => format!("{why}\n  a run would wait up to {} s for this to change", SAFETY_TIMEOUT.as_secs()),
-                Blocker::Final(why) => why,
+        self.check(candidates, &BTreeSet::new())
+            .await
+            .map_err(|blocker| {
+                ClusterError::unusable(match blocker {
+                    Blocker::Passing(why) => format!(
+                        "{why}\n  a run would wait up to {} s for this to change",
+                        SAFETY_TIMEOUT.as_secs()
+                    ),
+                    Blocker::Final(why) => why,
+                })
             })
-        })
     }
 
     /// Checks that the cluster can tolerate a fault on each candidate, one at a time.
-    async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
-        let health = health(self, down).await.map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
-        let check =
-            |one: &Candidate| health.check(one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
+    async fn check(
+        self,
+        candidates: &[Candidate],
+        down: &BTreeSet<BrokerId>,
+    ) -> Result<(), Blocker> {
+        let health = health(self, down)
+            .await
+            .map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
+        let check = |one: &Candidate| {
+            health.check(one, down).map_err(|why| {
+                why.with_context(&format!("a fault on node {} is refused", one.node))
+            })
+        };
         for candidate in candidates {
             check(candidate)?;
         }
@@ -92,12 +110,16 @@ impl SafetyCheck<'_> {
             let (down, is_repairing) = faults();
             let why = match self.check(candidates, &down).await {
                 Ok(()) => return Ok(()),
-                Err(Blocker::Final(why)) if !is_repairing => return Err(ClusterError::unusable(why)),
+                Err(Blocker::Final(why)) if !is_repairing => {
+                    return Err(ClusterError::unusable(why));
+                }
                 Err(Blocker::Passing(why) | Blocker::Final(why)) => why,
             };
             if self.endpoint.clock.now() >= deadline {
                 let waited = SAFETY_TIMEOUT.as_secs();
-                return Err(ClusterError::unusable(format!("{why}\n  this did not change in {waited} s; repair the cluster first")));
+                return Err(ClusterError::unusable(format!(
+                    "{why}\n  this did not change in {waited} s; repair the cluster first"
+                )));
             }
             waiting(why);
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -105,66 +127,151 @@ impl SafetyCheck<'_> {
     }
 }
 
-async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Blocker> {
-    let up = Vec::from_iter(survey.brokers.iter().filter(|broker| !down.contains(&broker.id)));
-    // Allowing faults on the only broker implies accepting an outage. Without the registrations, a hidden topic could have another broker.
+async fn health(
+    SafetyCheck {
+        endpoint,
+        survey,
+        prefix,
+    }: SafetyCheck<'_>,
+    down: &BTreeSet<BrokerId>,
+) -> Result<Health, Blocker> {
+    let up = Vec::from_iter(
+        survey
+            .brokers
+            .iter()
+            .filter(|broker| !down.contains(&broker.id)),
+    );
+    // Allowing faults on the only broker implies accepting an outage. Without the registrations, a
+    // hidden topic could have another broker.
     let is_only_broker = survey.brokers.len() == 1 && survey.missing.is_empty();
     // If no broker is up, the last one passed this check earlier.
     if (is_only_broker && survey.lists_fenced && survey.retired.is_empty()) || up.is_empty() {
         return Ok(Health::default());
     }
     if survey.cluster_id.starts_with(REDPANDA) && !is_only_broker {
-        return Err(Blocker::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
+        return Err(Blocker::Final(
+            "Redpanda reports every replica as in sync, so a replica that lags cannot be seen"
+                .to_owned(),
+        ));
     }
-    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_retry_timeout(RETRY_TIMEOUT);
-    let mut view = admin.metadata(None).await.map_err(failed("list the topics"))?;
+    let admin = endpoint
+        .admin(up.iter().map(|broker| broker.listener.clone()).collect())
+        .with_retry_timeout(RETRY_TIMEOUT);
+    let mut view = admin
+        .metadata(None)
+        .await
+        .map_err(failed("list the topics"))?;
     if view.cluster_id.as_ref() != Some(&survey.cluster_id) {
-        return Err(Blocker::Final("another cluster now responds at the brokers' addresses".to_owned()));
+        return Err(Blocker::Final(
+            "another cluster now responds at the brokers' addresses".to_owned(),
+        ));
     }
     if let Some(missing) = up.iter().find(|broker| !view.lists(broker.id)) {
-        return Err(Blocker::Passing(format!("broker {} is not in the cluster", missing.id)));
+        return Err(Blocker::Passing(format!(
+            "broker {} is not in the cluster",
+            missing.id
+        )));
     }
     view.brokers.retain(|broker| !down.contains(&broker.id));
     check_visibility(&admin, &view, prefix).await?;
-    // Where topics cannot be deleted, one with a single replica that an earlier run has left would block the faults for good.
-    let is_leftover =
-        |name: &TopicName| survey.is_deletion_disabled && run_of(name.as_str()).is_some_and(|run| has_checksum(run, &survey.cluster_id));
-    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix) && !Lease::includes(&topic.name) && !is_leftover(&topic.name));
+    // Where topics cannot be deleted, one with a single replica that an earlier run has left would
+    // block the faults for good.
+    let is_leftover = |name: &TopicName| {
+        survey.is_deletion_disabled
+            && run_of(name.as_str()).is_some_and(|run| has_checksum(run, &survey.cluster_id))
+    };
+    view.topics.retain(|topic| {
+        !topic.name.as_str().starts_with(prefix)
+            && !Lease::includes(&topic.name)
+            && !is_leftover(&topic.name)
+    });
     if view.topics.is_empty() || is_only_broker {
         return Ok(Health::default());
     }
     let min_isr = min_isr(&admin, &view).await?;
-    let quorum =
-        if survey.voters.is_empty() { None } else { Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?) };
-    let can_list = up
-        .iter()
-        .any(|broker| survey.versions.get(&broker.id).is_some_and(|of| of.range(ApiKey::ListPartitionReassignments as i16).is_some()));
-    let adding = if can_list && view.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| !partition.is_full()) {
+    let quorum = if survey.voters.is_empty() {
+        None
+    } else {
+        Some(
+            admin
+                .describe_quorum()
+                .await
+                .map_err(failed("describe the metadata quorum"))?,
+        )
+    };
+    let can_list = up.iter().any(|broker| {
+        survey.versions.get(&broker.id).is_some_and(|of| {
+            of.range(ApiKey::ListPartitionReassignments as i16)
+                .is_some()
+        })
+    });
+    let adding = if can_list
+        && view
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .any(|partition| !partition.is_full())
+    {
         // Without the list, a replica that is being added counts as one that lags.
-        admin.adding_replicas().await.unwrap_or_default().into_iter().collect_tree()
+        admin
+            .adding_replicas()
+            .await
+            .unwrap_or_default()
+            .into_iter()
+            .collect_tree()
     } else {
         BTreeSet::new()
     };
-    Ok(Health { topics: view.topics, adding, min_isr, brokers: survey.broker_ids().into_iter().collect_tree(), quorum })
+    Ok(Health {
+        topics: view.topics,
+        adding,
+        min_isr,
+        brokers: survey.broker_ids().into_iter().collect_tree(),
+        quorum,
+    })
 }
 
-/// Every broker in the view must respond, which also detects a failed broker that is not fenced yet.
+/// Every broker in the view must respond, which also detects a failed broker that is not fenced
+/// yet.
 async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Blocker> {
-    let requests = view.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, true));
-    let directories = try_join_all(requests).await.map_err(failed("list the replicas of a broker"))?;
+    let requests = view
+        .brokers
+        .iter()
+        .map(|broker| admin.log_dirs_of(&broker.listener, true));
+    let directories = try_join_all(requests)
+        .await
+        .map_err(failed("list the replicas of a broker"))?;
     let listed: BTreeSet<&TopicName> = view.topics.iter().map(|topic| &topic.name).collect_tree();
-    let stored = directories.iter().flatten().flat_map(|directory| &directory.topics);
-    let omitted: BTreeSet<&TopicName> =
-        stored.filter(|topic| !listed.contains(topic) && !topic.as_str().starts_with(prefix)).collect_tree();
+    let stored = directories
+        .iter()
+        .flatten()
+        .flat_map(|directory| &directory.topics);
+    let omitted: BTreeSet<&TopicName> = stored
+        .filter(|topic| !listed.contains(topic) && !topic.as_str().starts_with(prefix))
+        .collect_tree();
     for names in Vec::from_iter(omitted.iter().copied().cloned()).chunks(REQUESTED_BY_NAME_MAX) {
-        for topic in admin.metadata(Some(names)).await.map_err(failed("list the topics"))?.topics {
+        for topic in admin
+            .metadata(Some(names))
+            .await
+            .map_err(failed("list the topics"))?
+            .topics
+        {
             match topic.error {
                 // The topic was deleted, and its replicas remain briefly.
                 Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
                 Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
-                    return Err(missing_acl(&format!("Describe on the topic {} ({} hidden)", topic.name, counted(omitted.len(), "topic"))));
+                    return Err(missing_acl(&format!(
+                        "Describe on the topic {} ({} hidden)",
+                        topic.name,
+                        counted(omitted.len(), "topic")
+                    )));
                 }
-                _ => return Err(Blocker::Passing(format!("the topic {} is being created", topic.name))),
+                _ => {
+                    return Err(Blocker::Passing(format!(
+                        "the topic {} is being created",
+                        topic.name
+                    )));
+                }
             }
         }
     }
@@ -174,11 +281,21 @@ async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Re
 async fn min_isr(admin: &Admin, view: &ClusterView) -> Result<BTreeMap<TopicName, usize>, Blocker> {
     const NAME: &str = "min.insync.replicas";
     let names = Vec::from_iter(view.topics.iter().map(|topic| topic.name.clone()));
-    let mut values = admin.property_of_topics(&names, NAME).await.map_err(failed("describe the topics"))?;
-    let of_topic = |topic: TopicName| match values.remove(&topic).map(|value| value.map(|text| text.trim().parse())) {
+    let mut values = admin
+        .property_of_topics(&names, NAME)
+        .await
+        .map_err(failed("describe the topics"))?;
+    let of_topic = |topic: TopicName| match values
+        .remove(&topic)
+        .map(|value| value.map(|text| text.trim().parse()))
+    {
         Some(Ok(Ok(value))) => Ok((topic, value)),
-        Some(Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => Err(missing_acl(&format!("DescribeConfigs on the topic {topic}"))),
-        _ => Err(Blocker::Passing(format!("the cluster does not report the {NAME} of {topic}"))),
+        Some(Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => Err(missing_acl(&format!(
+            "DescribeConfigs on the topic {topic}"
+        ))),
+        _ => Err(Blocker::Passing(format!(
+            "the cluster does not report the {NAME} of {topic}"
+        ))),
     };
     names.into_iter().map(of_topic).collect()
 }

@@ -1,7 +1,8 @@
-//! The journal of a run on an existing cluster: the changes that must be undone if the process is killed.
+//! The journal of a run on an existing cluster: the changes that must be undone if the process is
+//! killed.
 //!
-//! A fault is written to disk before it is injected, and removed when its repair is confirmed. The file is deleted when the cluster is
-//! restored.
+//! A fault is written to disk before it is injected, and removed when its repair is confirmed. The
+//! file is deleted when the cluster is restored.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{self, DirBuilder};
@@ -38,10 +39,12 @@ pub(super) struct Journal {
     /// In the order of injection.
     pub(super) faults: Vec<NodeFault>,
     pub(super) configs: Vec<ConfigRestore>,
-    /// The run's groups whose configuration a program has changed. Deleting a group does not remove that.
+    /// The run's groups whose configuration a program has changed. Deleting a group does not remove
+    /// that.
     #[serde(default)]
     pub(super) configured_groups: BTreeSet<String>,
-    /// The properties of the lease's topic. The topic that releases it needs the same, and the user may be unable to read them.
+    /// The properties of the lease's topic. The topic that releases it needs the same, and the user
+    /// may be unable to read them.
     #[serde(default)]
     pub(super) lease_config: Option<BTreeMap<String, String>>,
     /// The brokers that have a fault. In older journals, also those whose repair was not confirmed.
@@ -85,14 +88,26 @@ pub(super) struct ConfigRestore {
 }
 
 pub(crate) fn directory() -> Result<PathBuf, ClusterError> {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let variable = |name| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
     let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
-    let missing = || ClusterError::unusable("there is no directory for the journal of faults; set HOME or XDG_STATE_HOME".to_owned());
+    let missing = || {
+        ClusterError::unusable(
+            "there is no directory for the journal of faults; set HOME or XDG_STATE_HOME"
+                .to_owned(),
+        )
+    };
     Ok(state.ok_or_else(missing)?.join("chaos/journal"))
 }
 
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> ClusterError {
-    move |source| ClusterError::File { path: path.to_owned(), source }
+    move |source| ClusterError::File {
+        path: path.to_owned(),
+        source,
+    }
 }
 
 impl Journal {
@@ -104,7 +119,11 @@ impl Journal {
         addresses: &[HostPort],
         has_groups: bool,
     ) -> Result<Self, ClusterError> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed(folder))?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
+            .map_err(failed(folder))?;
         let journal = Self {
             format: FORMAT,
             run: run.to_string(),
@@ -123,10 +142,19 @@ impl Journal {
     pub(super) fn all(folder: &Path) -> Result<Vec<Self>, ClusterError> {
         let entries = match fs::read_dir(folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<BTreeSet<_>>>()),
+            entries => entries.and_then(|entries| {
+                entries
+                    .map(|entry| Ok(entry?.path()))
+                    .collect::<io::Result<BTreeSet<_>>>()
+            }),
         };
-        let paths = entries.map_err(failed(folder))?.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "json"));
-        paths.filter_map(|path| Self::read(&path).map_err(failed(&path)).transpose()).collect()
+        let paths = entries
+            .map_err(failed(folder))?
+            .into_iter()
+            .filter(|path| path.extension().is_some_and(|ending| ending == "json"));
+        paths
+            .filter_map(|path| Self::read(&path).map_err(failed(&path)).transpose())
+            .collect()
     }
 
     /// `None` if the file is gone because its run has just ended.
@@ -135,22 +163,37 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes?,
         };
-        let invalid = |why: String| io::Error::other(format!("{why}; restore the cluster by hand, then remove this journal"));
-        let journal: Self = serde_json::from_slice(&bytes).map_err(|error| invalid(format!("line {} is invalid", error.line())))?;
+        let invalid = |why: String| {
+            io::Error::other(format!(
+                "{why}; restore the cluster by hand, then remove this journal"
+            ))
+        };
+        let journal: Self = serde_json::from_slice(&bytes)
+            .map_err(|error| invalid(format!("line {} is invalid", error.line())))?;
         if journal.format != FORMAT || RunId::new(&journal.run).is_err() {
             return Err(invalid("this version of chaos did not write it".to_owned()));
         }
-        let age = fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|time| time.elapsed().ok()).unwrap_or_default();
-        Ok(Some(Self { path: path.to_owned(), age, ..journal }))
+        let age = fs::metadata(path)
+            .and_then(|file| file.modified())
+            .ok()
+            .and_then(|time| time.elapsed().ok())
+            .unwrap_or_default();
+        Ok(Some(Self {
+            path: path.to_owned(),
+            age,
+            ..journal
+        }))
     }
 
-    /// Applies a change and writes the file. Only its owner can read it, because commands can contain secrets.
+    /// Applies a change and writes the file. Only its owner can read it, because commands can
+    /// contain secrets.
     pub(super) fn update(&mut self, change: impl FnOnce(&mut Self)) -> Result<(), ClusterError> {
         change(self);
         self.save()
     }
 
-    /// The same for the progress of a fault or of its repair. A full disk must not stop that, and repeating a repair is harmless.
+    /// The same for the progress of a fault or of its repair. A full disk must not stop that, and
+    /// repeating a repair is harmless.
     pub(super) fn note(&mut self, change: impl FnOnce(&mut Self)) {
         if let Err(error) = self.update(change) {
             tracing::info!(%error, "the journal is behind");
@@ -168,26 +211,42 @@ impl Journal {
 
     /// Removes the node's faults that match `is_over`.
     pub(super) fn forget(&mut self, node: BrokerId, is_over: impl Fn(&NodeFault) -> bool) {
-        self.faults.retain(|fault| fault.node != node || !is_over(fault));
+        self.faults
+            .retain(|fault| fault.node != node || !is_over(fault));
         if self.faults.iter().all(|fault| fault.node != node) {
             self.disturbed.remove(&node);
         }
     }
 
     pub(super) fn has_any(&self, addresses: &[HostPort]) -> bool {
-        addresses.iter().any(|address| self.addresses.contains(&address.to_string()))
+        addresses
+            .iter()
+            .any(|address| self.addresses.contains(&address.to_string()))
     }
 
     pub(super) fn servers(&self) -> impl Iterator<Item = HostPort> {
-        let parsed = |(host, port): (&str, &str)| Some(HostPort::new(host.trim_matches(['[', ']']), port.parse().ok()?));
-        self.addresses.iter().filter_map(|address| address.rsplit_once(':')).filter_map(parsed)
+        let parsed = |(host, port): (&str, &str)| {
+            Some(HostPort::new(
+                host.trim_matches(['[', ']']),
+                port.parse().ok()?,
+            ))
+        };
+        self.addresses
+            .iter()
+            .filter_map(|address| address.rsplit_once(':'))
+            .filter_map(parsed)
     }
 
-    /// Each changed property of each broker, with the value that it had before the run. `None`: the broker had no value of its own.
+    /// Each changed property of each broker, with the value that it had before the run. `None`: the
+    /// broker had no value of its own.
     pub(super) fn original_properties(&self) -> BTreeMap<(BrokerId, &str), Option<String>> {
         let mut originals = BTreeMap::new();
         for ConfigRestore { broker, set, unset } in self.configs.iter().rev() {
-            originals.extend(secret::mask_properties(set).into_iter().map(|(name, value)| ((*broker, name), Some(value))));
+            originals.extend(
+                secret::mask_properties(set)
+                    .into_iter()
+                    .map(|(name, value)| ((*broker, name), Some(value))),
+            );
             originals.extend(unset.iter().map(|name| ((*broker, name.as_str()), None)));
         }
         originals
@@ -196,35 +255,79 @@ impl Journal {
     /// What is left to undo and how, as further lines of an error.
     pub(super) fn by_hand(&self) -> String {
         let server = shell_quote(self.addresses.first().map_or("HOST:PORT", String::as_str));
-        let nodes = self.faults.iter().filter_map(|fault| Some(format!("{} node {}", fault.action.repair()?.name(), fault.node)));
-        let properties = self.original_properties().into_iter().map(|((broker, name), value)| {
-            let change = match value {
-                Some(value) => format!("--add-config {}", shell_quote(&format!("{name}=[{value}]"))),
-                None => format!("--delete-config {}", shell_quote(name)),
-            };
-            format!("kafka-configs.sh --bootstrap-server {server} --alter --broker {broker} {change}")
+        let nodes = self.faults.iter().filter_map(|fault| {
+            Some(format!(
+                "{} node {}",
+                fault.action.repair()?.name(),
+                fault.node
+            ))
         });
-        let names = (!self.is_deleted).then(|| format!("delete the topics and groups that begin with {}", prefix_of(&self.run)));
-        let groups = self.configured_groups.iter().map(|group| format!("delete the configuration of the group {}", group.escape_debug()));
-        let lines = String::from_iter(nodes.chain(properties).chain(groups).chain(names).map(|line| format!("\n    {line}")));
-        if lines.is_empty() { lines } else { format!("\n  or undo what run {} has left by hand:{lines}", self.run) }
+        let properties = self
+            .original_properties()
+            .into_iter()
+            .map(|((broker, name), value)| {
+                let change = match value {
+                    Some(value) => {
+                        format!("--add-config {}", shell_quote(&format!("{name}=[{value}]")))
+                    }
+                    None => format!("--delete-config {}", shell_quote(name)),
+                };
+                format!(
+                    "kafka-configs.sh --bootstrap-server {server} --alter --broker {broker} \
+                     {change}"
+                )
+            });
+        let names = (!self.is_deleted).then(|| {
+            format!(
+                "delete the topics and groups that begin with {}",
+                prefix_of(&self.run)
+            )
+        });
+        let groups = self.configured_groups.iter().map(|group| {
+            format!(
+                "delete the configuration of the group {}",
+                group.escape_debug()
+            )
+        });
+        let lines = String::from_iter(
+            nodes
+                .chain(properties)
+                .chain(groups)
+                .chain(names)
+                .map(|line| format!("\n    {line}")),
+        );
+        if lines.is_empty() {
+            lines
+        } else {
+            format!("\n  or undo what run {} has left by hand:{lines}", self.run)
+        }
     }
 
     fn save(&self) -> Result<(), ClusterError> {
-        let write = || files::replace(&self.path, &serde_json::to_vec_pretty(self)?, WriteMode::PrivateAndSynced);
+        let write = || {
+            files::replace(
+                &self.path,
+                &serde_json::to_vec_pretty(self)?,
+                WriteMode::PrivateAndSynced,
+            )
+        };
         write().map_err(failed(&self.path))
     }
 
     pub(super) fn remove(&self) -> Result<(), ClusterError> {
-        [&files::partial_path(&self.path), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
-            _ => Ok(()),
-        })
+        [&files::partial_path(&self.path), &self.path]
+            .into_iter()
+            .try_for_each(|path| match fs::remove_file(path) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
+                _ => Ok(()),
+            })
     }
 
     /// The ID of its run's process, if a signal has stopped that.
     pub(super) fn suspended_process(&self) -> Option<u32> {
-        labels::owner_of(&self.owner).filter(Owner::is_suspended).map(|owner| owner.pid)
+        labels::owner_of(&self.owner)
+            .filter(Owner::is_suspended)
+            .map(|owner| owner.pid)
     }
 
     pub(super) fn liveness(&self) -> Liveness {
@@ -242,23 +345,59 @@ mod tests {
     fn a_journal_of_version_1_2_has_what_its_run_must_restore() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released/e4750a79");
         let journal = Journal::all(&folder).unwrap().remove(0);
-        let restore = ConfigRestore { broker: BrokerId(1), set: BTreeMap::new(), unset: ["num.io.threads".to_owned()].into() };
-        assert_eq!((journal.run.as_str(), journal.configs, journal.lease_config), ("28b2bbebgvkkpm", vec![restore], None));
+        let restore = ConfigRestore {
+            broker: BrokerId(1),
+            set: BTreeMap::new(),
+            unset: ["num.io.threads".to_owned()].into(),
+        };
+        assert_eq!(
+            (journal.run.as_str(), journal.configs, journal.lease_config),
+            ("28b2bbebgvkkpm", vec![restore], None)
+        );
     }
 
     #[test]
     fn a_journal_is_private_and_is_read_back_until_it_is_removed() {
         let folder = tempfile::tempdir().unwrap();
-        let mut journal = Journal::begin(folder.path(), &RunId::new("1a2b3c4d").unwrap(), "id", &[HostPort::new("k", 1)], false).unwrap();
-        let control =
-            NodeControl::Commands { commands: [(NodeAction::Start, vec!["up".to_owned()])].into(), shell: Vec::new(), secrets: Vec::new() };
-        let fault = NodeFault { node: BrokerId(2), action: NodeAction::Kill, grace: Duration::ZERO, control, stage: FaultStage::Begun };
-        journal.update(|journal| journal.faults.push(fault)).unwrap();
-        let read = Journal { age: Duration::ZERO, ..Journal::all(folder.path()).unwrap().remove(0) };
+        let mut journal = Journal::begin(
+            folder.path(),
+            &RunId::new("1a2b3c4d").unwrap(),
+            "id",
+            &[HostPort::new("k", 1)],
+            false,
+        )
+        .unwrap();
+        let control = NodeControl::Commands {
+            commands: [(NodeAction::Start, vec!["up".to_owned()])].into(),
+            shell: Vec::new(),
+            secrets: Vec::new(),
+        };
+        let fault = NodeFault {
+            node: BrokerId(2),
+            action: NodeAction::Kill,
+            grace: Duration::ZERO,
+            control,
+            stage: FaultStage::Begun,
+        };
+        journal
+            .update(|journal| journal.faults.push(fault))
+            .unwrap();
+        let read = Journal {
+            age: Duration::ZERO,
+            ..Journal::all(folder.path()).unwrap().remove(0)
+        };
         assert_eq!((&read, journal.liveness()), (&journal, Liveness::Alive));
-        assert_eq!(fs::metadata(&journal.path).unwrap().permissions().mode() & 0o077, 0);
+        assert_eq!(
+            fs::metadata(&journal.path).unwrap().permissions().mode() & 0o077,
+            0
+        );
         journal.update(|journal| journal.format += 1).unwrap();
-        assert!(Journal::all(folder.path()).unwrap_err().to_string().contains("1a2b3c4d.json: this version of chaos did not write it"));
+        assert!(
+            Journal::all(folder.path())
+                .unwrap_err()
+                .to_string()
+                .contains("1a2b3c4d.json: this version of chaos did not write it")
+        );
         journal.remove().unwrap();
         assert_eq!(Journal::all(folder.path()).unwrap(), []);
     }

@@ -1,4 +1,5 @@
-//! Maps each node that a plan may act on to its container, pod or commands, and verifies that they belong to the cluster at `--bootstrap`.
+//! Maps each node that a plan may act on to its container, pod or commands, and verifies that they
+//! belong to the cluster at `--bootstrap`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,7 +16,8 @@ use crate::model::describe::join;
 use crate::model::{NodeControl, NodeMap};
 use crate::ordering::CollectTree;
 
-const ADVICE: &str = "check --bootstrap against --compose, --node-map, or --context, --namespace and --broker-pods";
+const ADVICE: &str =
+    "check --bootstrap against --compose, --node-map, or --context, --namespace and --broker-pods";
 
 /// The cluster and nodes that a run acts on, shown for the user to verify.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -38,11 +40,29 @@ struct MappedNode {
 impl Topology {
     pub(crate) fn lines(&self) -> Vec<String> {
         let ids = Vec::from_iter(self.nodes.iter().map(|node| node.node));
-        let cluster = format!("cluster {} at {}, with nodes {}", self.cluster_id.escape_debug(), self.bootstrap, join(&ids));
-        let nodes = self.nodes.iter().filter_map(|MappedNode { node, listener, mapped_to }| {
-            Some(format!("node {node} ({}): {}", listener.as_deref().unwrap_or("controller"), mapped_to.as_ref()?))
-        });
-        std::iter::once(cluster).chain(self.context.clone()).chain(nodes).collect()
+        let cluster = format!(
+            "cluster {} at {}, with nodes {}",
+            self.cluster_id.escape_debug(),
+            self.bootstrap,
+            join(&ids)
+        );
+        let nodes = self.nodes.iter().filter_map(
+            |MappedNode {
+                 node,
+                 listener,
+                 mapped_to,
+             }| {
+                Some(format!(
+                    "node {node} ({}): {}",
+                    listener.as_deref().unwrap_or("controller"),
+                    mapped_to.as_ref()?
+                ))
+            },
+        );
+        std::iter::once(cluster)
+            .chain(self.context.clone())
+            .chain(nodes)
+            .collect()
     }
 }
 
@@ -60,12 +80,17 @@ pub(super) struct Mapping {
 
 impl Mapping {
     pub(super) fn unkillable_nodes(&self) -> Vec<BrokerId> {
-        let Some(pods) = &self.clients.pods else { return Vec::new() };
-        let unkillable = self.controls.iter().filter(|(_, control)| matches!(control, NodeControl::Pod(name) if !pods.can_kill(name)));
+        let Some(pods) = &self.clients.pods else {
+            return Vec::new();
+        };
+        let unkillable = self.controls.iter().filter(
+            |(_, control)| matches!(control, NodeControl::Pod(name) if !pods.can_kill(name)),
+        );
         unkillable.map(|(node, _)| *node).collect()
     }
 
-    /// Changes nothing, and runs none of the user's commands. `targets` are the nodes that the plan may act on.
+    /// Changes nothing, and runs none of the user's commands. `targets` are the nodes that the plan
+    /// may act on.
     pub(super) async fn resolve(
         map: &NodeMap,
         clients: RuntimeClients,
@@ -76,18 +101,43 @@ impl Mapping {
         let admin = endpoint.admin(Vec::new());
         let brokers = survey.brokers.iter().filter(|_| !targets.is_empty());
         // Ignore errors: the directories are only a fallback, and the guard reports a missing ACL.
-        let reported = join_all(brokers.map(|broker| admin.log_dirs_of(&broker.listener, false))).await.into_iter().flatten().flatten();
+        let reported = join_all(brokers.map(|broker| admin.log_dirs_of(&broker.listener, false)))
+            .await
+            .into_iter()
+            .flatten()
+            .flatten();
         let directories = reported.map(|directory| directory.path).collect_tree();
-        let mut this = Self { controls: map.nodes.clone(), clients, cluster_id: survey.cluster_id.clone(), directories, ..Self::default() };
-        this.names = map.nodes.keys().map(|node| (*node, "the commands of its [[node]]".to_owned())).collect_tree();
+        let mut this = Self {
+            controls: map.nodes.clone(),
+            clients,
+            cluster_id: survey.cluster_id.clone(),
+            directories,
+            ..Self::default()
+        };
+        this.names = map
+            .nodes
+            .keys()
+            .map(|node| (*node, "the commands of its [[node]]".to_owned()))
+            .collect_tree();
         if let Some(daemon) = this.clients.daemon.clone() {
             for (node, container) in control::containers(map, &daemon).await? {
-                this.controls.insert(node, NodeControl::Container(container.id));
-                this.names.insert(node, format!("the container {}", container.name));
+                this.controls
+                    .insert(node, NodeControl::Container(container.id));
+                this.names
+                    .insert(node, format!("the container {}", container.name));
                 if targets.contains(&node) {
                     let storage = this.storage_of(node, None).await?;
-                    let is_in_memory = |directory: &String| container.in_memory.iter().any(|mount| Path::new(directory).starts_with(mount));
-                    if storage.iter().flat_map(|storage| &storage.directories).any(is_in_memory) {
+                    let is_in_memory = |directory: &String| {
+                        container
+                            .in_memory
+                            .iter()
+                            .any(|mount| Path::new(directory).starts_with(mount))
+                    };
+                    if storage
+                        .iter()
+                        .flat_map(|storage| &storage.directories)
+                        .any(is_in_memory)
+                    {
                         this.volatile.insert(node);
                     }
                 }
@@ -99,20 +149,35 @@ impl Mapping {
 
     /// A pod's node ID is read from its disk, because the ordinal in its name may differ.
     async fn map_pods(&mut self, survey: &Survey) -> Result<(), ClusterError> {
-        let Some(pods) = &self.clients.pods else { return Ok(()) };
+        let Some(pods) = &self.clients.pods else {
+            return Ok(());
+        };
         let script = script(None, &self.directories);
         let outputs = try_join_all(pods.names().map(|name| pods.shell(name, &script))).await?;
         for (name, output) in pods.names().zip(outputs) {
-            let wrong = |why: String| ClusterError::misuse(format!("the pod {name} {why}\n  it is in the {}\n  {ADVICE}", pods.context()));
-            let Storage { node, directories, .. } = Storage::read(&output, &self.cluster_id).map_err(wrong)?;
+            let wrong = |why: String| {
+                ClusterError::misuse(format!(
+                    "the pod {name} {why}\n  it is in the {}\n  {ADVICE}",
+                    pods.context()
+                ))
+            };
+            let Storage {
+                node, directories, ..
+            } = Storage::read(&output, &self.cluster_id).map_err(wrong)?;
             if survey.nodes().iter().all(|known| known.id != node) {
-                return Err(wrong(format!("runs node {node}, which the cluster at --bootstrap does not report")));
+                return Err(wrong(format!(
+                    "runs node {node}, which the cluster at --bootstrap does not report"
+                )));
             }
             if let Some(other) = self.names.insert(node, format!("the pod {name}")) {
                 return Err(wrong(format!("runs node {node}, and so does {other}")));
             }
-            self.controls.insert(node, NodeControl::Pod(name.to_owned()));
-            if directories.iter().any(|directory| !pods.is_persistent(name, directory)) {
+            self.controls
+                .insert(node, NodeControl::Pod(name.to_owned()));
+            if directories
+                .iter()
+                .any(|directory| !pods.is_persistent(name, directory))
+            {
                 self.volatile.insert(node);
             }
         }
@@ -120,18 +185,37 @@ impl Mapping {
     }
 
     pub(super) fn controlled(&self, node: BrokerId) -> Option<ControlledNode<'_>> {
-        Some(ControlledNode { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
+        Some(ControlledNode {
+            node,
+            control: self.controls.get(&node)?,
+            clients: &self.clients,
+            directory: Path::new("."),
+        })
     }
 
     pub(super) fn mismatch(&self, node: BrokerId, why: &str) -> ClusterError {
-        let context = self.clients.context().map_or_else(String::new, |context| format!("\n  it is in the {context}"));
-        ClusterError::misuse(format!("node {node} is mapped to {}, which {why}{context}\n  {ADVICE}", self.names[&node]))
+        let context = self
+            .clients
+            .context()
+            .map_or_else(String::new, |context| format!("\n  it is in the {context}"));
+        ClusterError::misuse(format!(
+            "node {node} is mapped to {}, which {why}{context}\n  {ADVICE}",
+            self.names[&node]
+        ))
     }
 
     /// Checks the cluster ID and the node ID. `None`: the node has commands without `shell`.
-    pub(super) async fn storage_of(&self, node: BrokerId, marker: Option<&str>) -> Result<Option<Storage>, ClusterError> {
-        let controlled = self.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
-        let Some(output) = controlled.shell(&script(marker, &self.directories)).await? else { return Ok(None) };
+    pub(super) async fn storage_of(
+        &self,
+        node: BrokerId,
+        marker: Option<&str>,
+    ) -> Result<Option<Storage>, ClusterError> {
+        let controlled = self
+            .controlled(node)
+            .ok_or(ClusterError::NoSuchNode(node))?;
+        let Some(output) = controlled.shell(&script(marker, &self.directories)).await? else {
+            return Ok(None);
+        };
         match Storage::read(&output, &self.cluster_id) {
             Ok(storage) if storage.node == node => Ok(Some(storage)),
             Ok(storage) => Err(self.mismatch(node, &format!("runs node {}", storage.node))),
@@ -141,8 +225,11 @@ impl Mapping {
 
     /// The targets that cannot be identified.
     pub(super) fn unverified(&self, targets: &BTreeSet<BrokerId>) -> Vec<BrokerId> {
-        let lacks_shell =
-            |node: &BrokerId| matches!(self.controls.get(node), Some(NodeControl::Commands { shell, .. }) if shell.is_empty());
+        let lacks_shell = |node: &BrokerId| {
+            matches!(
+                self.controls.get(node), Some(NodeControl::Commands { shell, .. }) if shell.is_empty()
+            )
+        };
         targets.iter().copied().filter(lacks_shell).collect()
     }
 
@@ -154,7 +241,12 @@ impl Mapping {
         };
         Topology {
             cluster_id: survey.cluster_id.clone(),
-            bootstrap: endpoint.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
+            bootstrap: endpoint
+                .bootstrap
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(","),
             context: self.clients.context(),
             nodes: survey.nodes().into_iter().map(mapped).collect(),
         }

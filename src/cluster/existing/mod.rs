@@ -5,7 +5,8 @@
 //!                                                                                              after a kill: clean -> repair -> restore
 //! ```
 //!
-//! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It never removes a node's container.
+//! It changes only the topics and groups that have the run's prefix, and the nodes that the plan
+//! maps. It never removes a node's container.
 
 mod acls;
 mod clean;
@@ -73,7 +74,8 @@ pub(crate) struct ClusterNeeds {
     /// In the order of the steps, each with the brokers that it can reach.
     pub(crate) property_changes: Vec<(Vec<BrokerId>, PropertyChange)>,
     pub(crate) topics: Vec<TopicName>,
-    /// The first of the topics that it begins with. A topic policy that accepts the plan accepts a topic like this one.
+    /// The first of the topics that it begins with. A topic policy that accepts the plan accepts a
+    /// topic like this one.
     pub(crate) first_topic: Option<NewTopic>,
     /// An outage of any length is what a watch measures.
     pub(crate) is_watch: bool,
@@ -83,7 +85,8 @@ pub(crate) struct ClusterNeeds {
     pub(crate) groups: Vec<String>,
     /// One for each of its transactional producer groups and consumer groups.
     pub(crate) transactional_ids: Vec<String>,
-    /// The `existing-topics` that its own consumers read, and those that its own producers write to.
+    /// The `existing-topics` that its own consumers read, and those that its own producers write
+    /// to.
     pub(crate) read_topics: BTreeSet<TopicName>,
     pub(crate) written_topics: BTreeSet<TopicName>,
     pub(crate) has_apps: bool,
@@ -114,10 +117,20 @@ impl ClusterNeeds {
     }
 
     fn candidates(&self, mapping: &Mapping) -> Vec<Candidate> {
-        let restarts = |node| [NodeAction::Kill, NodeAction::Stop].iter().any(|action| self.faults.contains(&(node, *action)));
-        let alone = self.targets().into_iter().map(|node| Candidate::new(node, restarts(node) && mapping.volatile.contains(&node)));
+        let restarts = |node| {
+            [NodeAction::Kill, NodeAction::Stop]
+                .iter()
+                .any(|action| self.faults.contains(&(node, *action)))
+        };
+        let alone = self
+            .targets()
+            .into_iter()
+            .map(|node| Candidate::new(node, restarts(node) && mapping.volatile.contains(&node)));
         alone
-            .chain(self.overlaps.iter().map(|(node, down)| Candidate { also_down: down.clone(), ..Candidate::new(*node, false) }))
+            .chain(self.overlaps.iter().map(|(node, down)| Candidate {
+                also_down: down.clone(),
+                ..Candidate::new(*node, false)
+            }))
             .collect()
     }
 }
@@ -153,30 +166,60 @@ impl Runtime for ExistingRuntime<'_> {
         supports(capability)
     }
 
-    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
+    fn start<'a>(
+        &'a self,
+        spec: &'a ClusterConfig,
+        run: &'a RunId,
+        options: &'a UpOptions,
+    ) -> Operation<'a, Arc<dyn Deployment>> {
         Box::pin(async { Ok(Arc::new(self.connect(spec, run, options).await?) as _) })
     }
 
-    fn attach<'a>(&'a self, _: &'a ClusterConfig, _: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
+    fn attach<'a>(
+        &'a self,
+        _: &'a ClusterConfig,
+        _: &'a UpOptions,
+    ) -> Operation<'a, Option<Arc<dyn Deployment>>> {
         Box::pin(async { Ok(None) })
     }
 }
 
-/// Whether an existing cluster can have this capability. Node faults also need a mapping for their nodes.
+/// Whether an existing cluster can have this capability. Node faults also need a mapping for their
+/// nodes.
 pub(crate) fn supports(capability: Capability) -> bool {
-    matches!(capability, Capability::Restart | Capability::Pause | Capability::ClientLinks | Capability::ClientContainers)
+    matches!(
+        capability,
+        Capability::Restart
+            | Capability::Pause
+            | Capability::ClientLinks
+            | Capability::ClientContainers
+    )
 }
 
-/// Checks that every fault's node is mapped. Nodes that are not in `[[node]]` may be in the Compose project.
-pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &NodeMap, brokers: &[BrokerId]) -> Result<(), ClusterError> {
+/// Checks that every fault's node is mapped. Nodes that are not in `[[node]]` may be in the Compose
+/// project.
+pub(crate) fn check_mapping(
+    faults: &BTreeSet<(BrokerId, NodeAction)>,
+    map: &NodeMap,
+    brokers: &[BrokerId],
+) -> Result<(), ClusterError> {
     for (node, action) in faults {
         let why = match map.nodes.get(node) {
-            _ if map.pods.is_some() && matches!(action, NodeAction::Pause | NodeAction::Unpause) => "Kubernetes cannot pause a pod",
-            None if map.compose.is_none() && map.pods.is_none() => {
-                "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with [[node]] in the plan or in --node-map FILE"
+            _ if map.pods.is_some()
+                && matches!(action, NodeAction::Pause | NodeAction::Unpause) =>
+            {
+                "Kubernetes cannot pause a pod"
             }
-            Some(NodeControl::Commands { commands, .. }) if !commands.contains_key(action) => "its [[node]] has no such command; add one",
-            Some(NodeControl::Commands { commands, .. }) if commands[action].concat().trim_matches('*').is_empty() => {
+            None if map.compose.is_none() && map.pods.is_none() => {
+                "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with \
+                 [[node]] in the plan or in --node-map FILE"
+            }
+            Some(NodeControl::Commands { commands, .. }) if !commands.contains_key(action) => {
+                "its [[node]] has no such command; add one"
+            }
+            Some(NodeControl::Commands { commands, .. })
+                if commands[action].concat().trim_matches('*').is_empty() =>
+            {
                 "this is a stored plan, whose commands are masked; add --node-map FILE"
             }
             Some(NodeControl::Commands { .. }) if !brokers.contains(node) => {
@@ -184,30 +227,57 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
             }
             _ => continue,
         };
-        return Err(ClusterError::misuse(format!("the plan may {} node {node}, but {why}", action.name())));
+        return Err(ClusterError::misuse(format!(
+            "the plan may {} node {node}, but {why}",
+            action.name()
+        )));
     }
     Ok(())
 }
 
 /// Risks that the checks before node faults cannot rule out.
 fn warnings(mapping: &Mapping, survey: &Survey, needs: &ClusterNeeds) -> Vec<String> {
-    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning).chain(survey.warnings()));
+    let mut warnings = Vec::from_iter(
+        mapping
+            .clients
+            .pods
+            .iter()
+            .filter_map(BrokerPods::warning)
+            .chain(survey.warnings()),
+    );
     let unverified = mapping.unverified(&needs.targets());
     if !unverified.is_empty() {
         let nodes = join(&unverified);
-        warnings.push(format!("chaos cannot check that the commands of node {nodes} act on this cluster; add `shell` to their [[node]]"));
+        warnings.push(format!(
+            "chaos cannot check that the commands of node {nodes} act on this cluster; add \
+             `shell` to their [[node]]"
+        ));
     }
     if survey.brokers.len() == 1 && !needs.faults.is_empty() {
-        warnings.push("the cluster has one broker, so a fault on it takes every partition offline".to_owned());
+        warnings.push(
+            "the cluster has one broker, so a fault on it takes every partition offline".to_owned(),
+        );
     }
     warnings
 }
 
 impl ExistingRuntime<'_> {
     async fn clients(&self) -> Result<RuntimeClients, ClusterError> {
-        let Self { node_map, kubernetes, needs, .. } = self;
-        let daemon = if control::has_containers(node_map) || needs.has_client_containers { Some(Daemon::connect().await?) } else { None };
-        let kills = needs.faults.iter().any(|(_, action)| *action == NodeAction::Kill);
+        let Self {
+            node_map,
+            kubernetes,
+            needs,
+            ..
+        } = self;
+        let daemon = if control::has_containers(node_map) || needs.has_client_containers {
+            Some(Daemon::connect().await?)
+        } else {
+            None
+        };
+        let kills = needs
+            .faults
+            .iter()
+            .any(|(_, action)| *action == NodeAction::Kill);
         let pods = match node_map.pods.as_ref().filter(|_| !needs.faults.is_empty()) {
             Some(selector) => Some(BrokerPods::find(kubernetes, selector, kills).await?),
             None => None,
@@ -216,11 +286,21 @@ impl ExistingRuntime<'_> {
     }
 
     fn claimant<'b>(&'b self, survey: &'b Survey, run: &'b RunId) -> Claimant<'b> {
-        Claimant { endpoint: self.endpoint, survey, journals: &self.journals, run: run.as_str() }
+        Claimant {
+            endpoint: self.endpoint,
+            survey,
+            journals: &self.journals,
+            run: run.as_str(),
+        }
     }
 
-    /// What the loss or reconfiguration of a broker would do cannot be checked beside another such run, or on a broker that is missing.
-    async fn check_may_change_brokers(&self, survey: &Survey, run: &RunId) -> Result<(), ClusterError> {
+    /// What the loss or reconfiguration of a broker would do cannot be checked beside another such
+    /// run, or on a broker that is missing.
+    async fn check_may_change_brokers(
+        &self,
+        survey: &Survey,
+        run: &RunId,
+    ) -> Result<(), ClusterError> {
         if !self.needs.changes_brokers() {
             return Ok(());
         }
@@ -239,47 +319,95 @@ impl ExistingRuntime<'_> {
         if self.needs.faults.is_empty() {
             return Ok(());
         }
-        let guard = SafetyCheck { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
+        let guard = SafetyCheck {
+            endpoint: self.endpoint,
+            survey,
+            prefix: &prefix_of(run.as_str()),
+        };
         match waiting {
-            Some(waiting) => guard.wait_until_safe(&self.needs.candidates(mapping), &Default::default, waiting).await,
+            Some(waiting) => {
+                guard
+                    .wait_until_safe(&self.needs.candidates(mapping), &Default::default, waiting)
+                    .await
+            }
             None => guard.check_now(&self.needs.candidates(mapping)).await,
         }
     }
 
     /// Adds to `survey` whether the cluster deletes topics.
-    async fn check_access(&self, survey: &mut Survey, run: &RunId) -> Result<Admission, ClusterError> {
+    async fn check_access(
+        &self,
+        survey: &mut Survey,
+        run: &RunId,
+    ) -> Result<Admission, ClusterError> {
         let needs = &self.needs;
-        let uses = needs.uses.iter().copied().chain(needs.changes_brokers().then_some(ApiUse::Lease));
+        let uses = needs
+            .uses
+            .iter()
+            .copied()
+            .chain(needs.changes_brokers().then_some(ApiUse::Lease));
         let missing = versions::missing(uses, &survey.versions);
         if !missing.is_empty() {
             let lines = missing.join("\n  ");
             return Err(ClusterError::unusable(format!(
-                "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the plan"
+                "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the \
+                 plan"
             )));
         }
-        let admin = self.endpoint.admin(survey.listeners()).with_retry_timeout(RETRY_TIMEOUT);
-        survey.is_deletion_disabled = needs.creates_topics() && deletion::is_disabled(&admin, run).await?;
+        let admin = self
+            .endpoint
+            .admin(survey.listeners())
+            .with_retry_timeout(RETRY_TIMEOUT);
+        survey.is_deletion_disabled =
+            needs.creates_topics() && deletion::is_disabled(&admin, run).await?;
         let mut warnings = Vec::new();
         if survey.is_deletion_disabled {
             warnings.push(deletion::admit(needs)?);
         }
-        warnings.extend(AclCheck { admin: &admin, survey, needs, run }.check().await?);
+        warnings.extend(
+            AclCheck {
+                admin: &admin,
+                survey,
+                needs,
+                run,
+            }
+            .check()
+            .await?,
+        );
         thread_pools::check(&admin, &survey.brokers, &needs.property_changes).await?;
         let mut claim = None;
         if needs.changes_brokers() {
-            claim = Some(self.claimant(survey, run).choose(needs.first_topic.as_ref()).await?);
+            claim = Some(
+                self.claimant(survey, run)
+                    .choose(needs.first_topic.as_ref())
+                    .await?,
+            );
         }
         Ok(Admission { claim, warnings })
     }
 
     async fn map(&self, clients: RuntimeClients, survey: &Survey) -> Result<Mapping, ClusterError> {
-        let mapping = Mapping::resolve(&self.node_map, clients, self.endpoint, survey, &self.needs.targets()).await?;
-        check_mapping(&self.needs.faults, &NodeMap { nodes: mapping.controls.clone(), ..NodeMap::default() }, &survey.broker_ids())?;
+        let mapping = Mapping::resolve(
+            &self.node_map,
+            clients,
+            self.endpoint,
+            survey,
+            &self.needs.targets(),
+        )
+        .await?;
+        check_mapping(
+            &self.needs.faults,
+            &NodeMap {
+                nodes: mapping.controls.clone(),
+                ..NodeMap::default()
+            },
+            &survey.broker_ids(),
+        )?;
         Ok(mapping)
     }
 
-    /// Runs the startup checks. A dry run has no `waiting`. For it, missing access to containers or pods is only a warning, since it prints
-    /// the Role for that.
+    /// Runs the startup checks. A dry run has no `waiting`. For it, missing access to containers or
+    /// pods is only a warning, since it prints the Role for that.
     pub(crate) async fn preflight(&self, run: &RunId, waiting: Option<Waiting<'_>>) -> Preflight {
         let survey = &mut self.expected.clone();
         let mut mapping = Mapping::default();
@@ -293,36 +421,97 @@ impl ExistingRuntime<'_> {
             }
             warnings.extend(self::warnings(&mapping, survey, &self.needs));
             warnings.extend(self.check_access(survey, run).await?.warnings);
-            Marker { endpoint: self.endpoint, survey, mapping: &mapping, needs: &self.needs, run }.validate().await?;
+            Marker {
+                endpoint: self.endpoint,
+                survey,
+                mapping: &mapping,
+                needs: &self.needs,
+                run,
+            }
+            .validate()
+            .await?;
             self.check_faults(survey, &mapping, run, waiting).await
         };
         let rejection = checks.await.err();
-        Preflight { topology: mapping.topology(self.endpoint, survey), warnings, rejection }
+        Preflight {
+            topology: mapping.topology(self.endpoint, survey),
+            warnings,
+            rejection,
+        }
     }
 
     /// Checks the cluster and opens the journal. Changes nothing in the cluster.
-    async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
-        let Self { endpoint, expected, needs, journals, .. } = self;
+    async fn connect(
+        &self,
+        spec: &ClusterConfig,
+        run: &RunId,
+        options: &UpOptions,
+    ) -> Result<ExistingCluster, ClusterError> {
+        let Self {
+            endpoint,
+            expected,
+            needs,
+            journals,
+            ..
+        } = self;
         let mut survey = endpoint.survey().await?;
-        let left = Vec::from_iter(expected.broker_ids().into_iter().filter(|id| !survey.broker_ids().contains(id)));
+        let left = Vec::from_iter(
+            expected
+                .broker_ids()
+                .into_iter()
+                .filter(|id| !survey.broker_ids().contains(id)),
+        );
         if survey.cluster_id == expected.cluster_id && !left.is_empty() {
-            return Err(survey.refused_without(&left, "the cluster's brokers have changed since the plan was checked"));
+            return Err(survey.refused_without(
+                &left,
+                "the cluster's brokers have changed since the plan was checked",
+            ));
         }
-        if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
-            return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
+        if (&survey.cluster_id, survey.broker_ids())
+            != (&expected.cluster_id, expected.broker_ids())
+        {
+            return Err(ClusterError::unusable(
+                "the cluster's brokers have changed since the plan was checked; run it again"
+                    .to_owned(),
+            ));
         }
         self.check_may_change_brokers(&survey, run).await?;
         let mapping = self.map(self.clients().await?, &survey).await?;
         let admission = self.check_access(&mut survey, run).await?;
-        // A marker that is rejected only after the claim would leave the lease's topics where none can be deleted.
+        // A marker that is rejected only after the claim would leave the lease's topics where none
+        // can be deleted.
         if survey.is_deletion_disabled {
-            Marker { endpoint, survey: &survey, mapping: &mapping, needs, run }.validate().await?;
+            Marker {
+                endpoint,
+                survey: &survey,
+                mapping: &mapping,
+                needs,
+                run,
+            }
+            .validate()
+            .await?;
         }
-        self.check_faults(&survey, &mapping, run, Some(&|missing| (options.progress)(Progress::Waiting { missing }))).await?;
-        let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
+        self.check_faults(
+            &survey,
+            &mapping,
+            run,
+            Some(&|missing| (options.progress)(Progress::Waiting { missing })),
+        )
+        .await?;
+        let proxy = spec
+            .links
+            .clients
+            .then(|| LinkProxy::start(&[], &endpoint.clock, options.seed))
+            .transpose();
         let proxy = proxy.map_err(|source| ClusterError::LinkProxy { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
-        let mut journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups())?;
+        let mut journal = Journal::begin(
+            journals,
+            run,
+            &survey.cluster_id,
+            &addresses,
+            needs.has_groups(),
+        )?;
         if let Some(claim) = &admission.claim {
             journal.note(|journal| journal.lease_config = Some(claim.topic.config.clone()));
         }

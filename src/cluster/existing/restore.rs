@@ -1,4 +1,5 @@
-//! Restores the broker properties of a run, and deletes its topics and groups. The end of a run and `chaos clean` both use it.
+//! Restores the broker properties of a run, and deletes its topics and groups. The end of a run and
+//! `chaos clean` both use it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +12,10 @@ use super::survey::ClusterEndpoint;
 use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, ErrorCode, RpcError, THROTTLE_MAX, rejects_placement};
+use crate::kafka::admin::{
+    Admin, AdminError, ClusterView, ConfigChange, ErrorCode, RpcError, THROTTLE_MAX,
+    rejects_placement,
+};
 use crate::ordering::{CollectTree, Tree};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -42,7 +46,8 @@ struct Failure(String, bool);
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
         // THROTTLING_QUOTA_EXCEEDED comes only after the admin client's longest wait.
-        let is_final = error.is_authorization() || error.code() == Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED);
+        let is_final =
+            error.is_authorization() || error.code() == Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED);
         Self(error.to_string(), !is_final)
     }
 }
@@ -58,31 +63,58 @@ pub(super) struct Restorer<'a> {
 impl<'a> Restorer<'a> {
     /// `endpoint` should have every broker as a bootstrap server.
     pub(super) fn new(endpoint: &'a ClusterEndpoint) -> Self {
-        let admin = endpoint.admin(endpoint.bootstrap.clone()).with_retry_timeout(Duration::from_secs(10));
-        Self { endpoint, admin, deadline: endpoint.clock.now() + RESTORE_TIMEOUT }
+        let admin = endpoint
+            .admin(endpoint.bootstrap.clone())
+            .with_retry_timeout(Duration::from_secs(10));
+        Self {
+            endpoint,
+            admin,
+            deadline: endpoint.clock.now() + RESTORE_TIMEOUT,
+        }
     }
 
-    async fn retry<T, F: Future<Output = Result<T, Failure>>>(&self, doing: &str, attempt: impl Fn() -> F) -> Result<T, ClusterError> {
+    async fn retry<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        doing: &str,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, ClusterError> {
         let deadline = self.deadline.max(self.endpoint.clock.now() + LATE_TIMEOUT);
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline + self.admin.throttled().min(THROTTLE_MAX) => {
+                Err(Failure(_, true))
+                    if self.endpoint.clock.now()
+                        < deadline + self.admin.throttled().min(THROTTLE_MAX) =>
+                {
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }
-                Err(Failure(why, _)) => return Err(ClusterError::unusable(format!("cannot {doing}: {why}"))),
+                Err(Failure(why, _)) => {
+                    return Err(ClusterError::unusable(format!("cannot {doing}: {why}")));
+                }
             }
         }
     }
 
     pub(super) async fn view(&self) -> Result<ClusterView, ClusterError> {
-        self.retry("reach the cluster", || async { Ok(self.admin.metadata(None).await?) }).await
+        self.retry("reach the cluster", || async {
+            Ok(self.admin.metadata(None).await?)
+        })
+        .await
     }
 
-    /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
-    /// fails. The lease stays until the brokers are restored, and the journal until all has succeeded.
-    pub(super) async fn finish(&self, journal: &mut Journal, report_wait: impl FnMut(String)) -> Result<Remains, ClusterError> {
-        let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
+    /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and
+    /// topics. Each is tried even if another fails. The lease stays until the brokers are restored,
+    /// and the journal until all has succeeded.
+    pub(super) async fn finish(
+        &self,
+        journal: &mut Journal,
+        report_wait: impl FnMut(String),
+    ) -> Result<Remains, ClusterError> {
+        let mut outcome = self
+            .retry("confirm that the repaired brokers are back", || {
+                self.check_all_rejoined(journal)
+            })
+            .await;
         for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
@@ -98,65 +130,130 @@ impl<'a> Restorer<'a> {
     }
 
     async fn remove_group_configs(&self, journal: &mut Journal) -> Result<(), ClusterError> {
-        for group in journal.configured_groups.iter().filter(|group| run_of(group) == Some(&journal.run)) {
+        for group in journal
+            .configured_groups
+            .iter()
+            .filter(|group| run_of(group) == Some(&journal.run))
+        {
             let attempt = || async { Ok(self.admin.remove_group_config(group).await?) };
-            self.retry(&format!("remove the configuration of the group {group:?}"), attempt).await?;
+            self.retry(
+                &format!("remove the configuration of the group {group:?}"),
+                attempt,
+            )
+            .await?;
         }
         journal.configured_groups.clear();
         Ok(())
     }
 
     /// The latest change first.
-    async fn restore_properties(&self, journal: &mut Journal, broker: BrokerId) -> Result<(), ClusterError> {
-        while let Some(index) = journal.configs.iter().rposition(|restore| restore.broker == broker) {
-            self.retry(&format!("restore the properties of broker {broker}"), || self.restore_config(&journal.configs[index])).await?;
+    async fn restore_properties(
+        &self,
+        journal: &mut Journal,
+        broker: BrokerId,
+    ) -> Result<(), ClusterError> {
+        while let Some(index) = journal
+            .configs
+            .iter()
+            .rposition(|restore| restore.broker == broker)
+        {
+            self.retry(
+                &format!("restore the properties of broker {broker}"),
+                || self.restore_config(&journal.configs[index]),
+            )
+            .await?;
             journal.note(|journal| drop(journal.configs.remove(index)));
         }
         Ok(())
     }
 
     async fn check_all_rejoined(&self, journal: &Journal) -> Result<(), Failure> {
-        for node in journal.disturbed.iter().filter(|node| journal.faults.iter().all(|fault| fault.node != **node)) {
-            check_rejoined(self.endpoint, &journal.cluster_id, *node, true).await.map_err(|why| Failure(why, true))?;
+        for node in journal
+            .disturbed
+            .iter()
+            .filter(|node| journal.faults.iter().all(|fault| fault.node != **node))
+        {
+            check_rejoined(self.endpoint, &journal.cluster_id, *node, true)
+                .await
+                .map_err(|why| Failure(why, true))?;
         }
         Ok(())
     }
 
-    async fn restore_config(&self, ConfigRestore { broker, set, unset }: &ConfigRestore) -> Result<(), Failure> {
+    async fn restore_config(
+        &self,
+        ConfigRestore { broker, set, unset }: &ConfigRestore,
+    ) -> Result<(), Failure> {
         let brokers = self.admin.metadata(Some(&[])).await?.brokers;
-        let found = brokers.iter().find(|view| view.id == *broker).ok_or_else(|| Failure(format!("broker {broker} is down"), true))?;
-        let change = ConfigChange { set: set.clone(), unset: unset.clone() };
-        Ok(self.admin.restore_broker_configs(*broker, &found.listener, &change).await?)
+        let found = brokers
+            .iter()
+            .find(|view| view.id == *broker)
+            .ok_or_else(|| Failure(format!("broker {broker} is down"), true))?;
+        let change = ConfigChange {
+            set: set.clone(),
+            unset: unset.clone(),
+        };
+        Ok(self
+            .admin
+            .restore_broker_configs(*broker, &found.listener, &change)
+            .await?)
     }
 
-    /// All topics and groups that have the form of a run's prefix, by run ID, and why the groups of some brokers are missing.
-    pub(super) async fn leftovers(&self) -> Result<(BTreeMap<String, Leftovers>, Vec<String>), ClusterError> {
-        let (runs, errors) = self.retry("list the topics and groups", || self.list(true)).await?;
-        Ok((runs, errors.iter().map(|(broker, error)| format!("the groups of broker {broker} are unknown: {error}")).collect()))
+    /// All topics and groups that have the form of a run's prefix, by run ID, and why the groups of
+    /// some brokers are missing.
+    pub(super) async fn leftovers(
+        &self,
+    ) -> Result<(BTreeMap<String, Leftovers>, Vec<String>), ClusterError> {
+        let (runs, errors) = self
+            .retry("list the topics and groups", || self.list(true))
+            .await?;
+        Ok((
+            runs,
+            errors
+                .iter()
+                .map(|(broker, error)| {
+                    format!("the groups of broker {broker} are unknown: {error}")
+                })
+                .collect(),
+        ))
     }
 
-    async fn list(&self, with_groups: bool) -> Result<(BTreeMap<String, Leftovers>, Vec<(BrokerId, AdminError)>), Failure> {
+    async fn list(
+        &self,
+        with_groups: bool,
+    ) -> Result<(BTreeMap<String, Leftovers>, Vec<(BrokerId, AdminError)>), Failure> {
         let view = self.admin.metadata(None).await?;
         let mut runs = BTreeMap::<String, Leftovers>::new();
         let mut errors = Vec::new();
         for topic in view.topics {
             if let Some(run) = run_of(topic.name.as_str()) {
-                runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone());
+                runs.entry(run.to_owned())
+                    .or_default()
+                    .topics
+                    .push(topic.name.clone());
             }
         }
         if with_groups {
             for broker in &view.brokers {
-                let groups = self.admin.groups_of(&broker.listener).await.unwrap_or_else(|error| {
-                    // A run with groups would not have started on a broker that cannot list them.
-                    if !matches!(error, AdminError::Rpc(RpcError::Unsupported { .. })) {
-                        errors.push((broker.id, error));
-                    }
-                    Vec::new()
-                });
+                let groups = self
+                    .admin
+                    .groups_of(&broker.listener)
+                    .await
+                    .unwrap_or_else(|error| {
+                        // A run with groups would not have started on a broker that cannot list
+                        // them.
+                        if !matches!(error, AdminError::Rpc(RpcError::Unsupported { .. })) {
+                            errors.push((broker.id, error));
+                        }
+                        Vec::new()
+                    });
                 for group in groups.into_iter().collect_tree::<BTreeSet<_>>() {
                     let entry = (group.clone(), broker.listener.clone());
                     if let Some(run) = run_of(&group) {
-                        runs.entry(run.to_owned()).or_default().groups.push(entry.clone());
+                        runs.entry(run.to_owned())
+                            .or_default()
+                            .groups
+                            .push(entry.clone());
                     }
                 }
             }
@@ -172,13 +269,17 @@ impl<'a> Restorer<'a> {
         report_wait: impl FnMut(String),
     ) -> Result<Remains, ClusterError> {
         let attempt = || async {
-            let (mut runs, mut errors) = self.list(journal.is_none_or(|journal| journal.has_groups)).await?;
+            let (mut runs, mut errors) = self
+                .list(journal.is_none_or(|journal| journal.has_groups))
+                .await?;
             let Leftovers { mut topics, groups } = runs.remove(run).unwrap_or_default();
-            let keeps_lease = journal.is_some_and(Journal::has_changed_brokers) && topics.iter().any(Lease::includes);
+            let keeps_lease = journal.is_some_and(Journal::has_changed_brokers)
+                && topics.iter().any(Lease::includes);
             if keeps_lease {
                 topics.retain(|topic| !Lease::includes(topic));
             }
-            let are_topics_final = topics.is_empty() || self.delete_topics(&topics, journal).await?;
+            let are_topics_final =
+                topics.is_empty() || self.delete_topics(&topics, journal).await?;
             for (group, coordinator) in &groups {
                 self.admin.delete_group(coordinator, group).await?;
             }
@@ -192,29 +293,61 @@ impl<'a> Restorer<'a> {
                 None => Ok(Remains::Topics),
             }
         };
-        let doing = format!("delete the topics and groups that begin with {}", prefix_of(run));
-        self.admin.reporting_throttling(self.retry(&doing, attempt), report_wait).await
+        let doing = format!(
+            "delete the topics and groups that begin with {}",
+            prefix_of(run)
+        );
+        self.admin
+            .reporting_throttling(self.retry(&doing, attempt), report_wait)
+            .await
     }
 
-    /// Releases a lease among them whose deletion is refused. Returns whether nothing has changed, because the cluster deletes no topics.
-    async fn delete_topics(&self, topics: &[TopicName], journal: Option<&Journal>) -> Result<bool, Failure> {
-        let Err(error) = self.admin.delete_topics(topics).await else { return Ok(false) };
-        let AdminError::Topics { failed } = &error else { return Err(error.into()) };
+    /// Releases a lease among them whose deletion is refused. Returns whether nothing has changed,
+    /// because the cluster deletes no topics.
+    async fn delete_topics(
+        &self,
+        topics: &[TopicName],
+        journal: Option<&Journal>,
+    ) -> Result<bool, Failure> {
+        let Err(error) = self.admin.delete_topics(topics).await else {
+            return Ok(false);
+        };
+        let AdminError::Topics { failed } = &error else {
+            return Err(error.into());
+        };
         let mut held = Lease::all_among(topics);
-        held.retain(|lease| failed.iter().any(|failure| failure.topic == lease.topic() && refuses_deletion(failure.code)));
+        held.retain(|lease| {
+            failed
+                .iter()
+                .any(|failure| failure.topic == lease.topic() && refuses_deletion(failure.code))
+        });
         for lease in &held {
-            let signals = Signals { admin: &self.admin, lease, config: journal.and_then(|journal| journal.lease_config.as_ref()) };
-            signals.release().await.map_err(|failure| unreleased(&error, &failure))?;
+            let signals = Signals {
+                admin: &self.admin,
+                lease,
+                config: journal.and_then(|journal| journal.lease_config.as_ref()),
+            };
+            signals
+                .release()
+                .await
+                .map_err(|failure| unreleased(&error, &failure))?;
         }
-        if error.code() == Some(ErrorCode::TOPIC_DELETION_DISABLED) { Ok(held.is_empty()) } else { Err(error.into()) }
+        if error.code() == Some(ErrorCode::TOPIC_DELETION_DISABLED) {
+            Ok(held.is_empty())
+        } else {
+            Err(error.into())
+        }
     }
 }
 
 fn unreleased(deletion: &AdminError, release: &AdminError) -> Failure {
-    let is_rejected = release.code().is_some_and(|code| code.is_authorization() || rejects_placement(code));
+    let is_rejected = release
+        .code()
+        .is_some_and(|code| code.is_authorization() || rejects_placement(code));
     let reason = format!(
-        "{deletion}\n  nor can the topic be created that releases the lease instead: {release}\n  that needs Create on the topics with the \
-         prefix `{PREFIX_START}`, and DescribeConfigs if a topic policy requires properties"
+        "{deletion}\n  nor can the topic be created that releases the lease instead: {release}\n  \
+         that needs Create on the topics with the prefix `{PREFIX_START}`, and DescribeConfigs if \
+         a topic policy requires properties"
     );
     Failure(reason, !is_rejected)
 }
@@ -225,7 +358,17 @@ mod tests {
 
     #[test]
     fn an_exhausted_wait_for_the_quota_is_not_repeated() {
-        let is_retried = |code| Failure::from(AdminError::Refused { asked: "DeleteTopics", code, message: None }).1;
-        assert!(!is_retried(ErrorCode::THROTTLING_QUOTA_EXCEEDED) && is_retried(ErrorCode::REQUEST_TIMED_OUT));
+        let is_retried = |code| {
+            Failure::from(AdminError::Refused {
+                asked: "DeleteTopics",
+                code,
+                message: None,
+            })
+            .1
+        };
+        assert!(
+            !is_retried(ErrorCode::THROTTLING_QUOTA_EXCEEDED)
+                && is_retried(ErrorCode::REQUEST_TIMED_OUT)
+        );
     }
 }

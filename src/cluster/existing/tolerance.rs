@@ -1,4 +1,5 @@
-//! Decides whether the partitions that the run did not create can tolerate the loss of a node. No I/O.
+//! Decides whether the partitions that the run did not create can tolerate the loss of a node. No
+//! I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,20 +49,42 @@ pub(super) struct Candidate {
 
 impl Candidate {
     pub(super) fn new(node: BrokerId, loses_data: bool) -> Self {
-        Self { node, loses_data, also_down: BTreeSet::new() }
+        Self {
+            node,
+            loses_data,
+            also_down: BTreeSet::new(),
+        }
     }
 }
 
 impl Health {
-    /// `down` are the nodes that have a fault of this run. The ISR can list them until their sessions expire.
-    pub(super) fn check(&self, candidate: &Candidate, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+    /// `down` are the nodes that have a fault of this run. The ISR can list them until their
+    /// sessions expire.
+    pub(super) fn check(
+        &self,
+        candidate: &Candidate,
+        down: &BTreeSet<BrokerId>,
+    ) -> Result<(), Blocker> {
         let down = &(down | &candidate.also_down);
-        let partitions = || self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (&topic.name, partition)));
+        let partitions = || {
+            self.topics.iter().flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(move |partition| (&topic.name, partition))
+            })
+        };
         for (topic, partition) in partitions() {
             self.check_replicas(topic, partition, candidate, down)?;
         }
-        if let Some((topic, error)) = self.topics.iter().find_map(|topic| Some((&topic.name, topic.error?))) {
-            return Err(Blocker::Passing(format!("the topic {topic} has the error {error}")));
+        if let Some((topic, error)) = self
+            .topics
+            .iter()
+            .find_map(|topic| Some((&topic.name, topic.error?)))
+        {
+            return Err(Blocker::Passing(format!(
+                "the topic {topic} has the error {error}"
+            )));
         }
         for (topic, partition) in partitions() {
             self.check_in_sync(topic, partition, candidate.node, down)?;
@@ -74,20 +97,50 @@ impl Health {
         Ok(())
     }
 
-    /// As in Kafka, a replica that is being added does not make its partition under-replicated. It matters only if the fault reaches it.
-    fn check_in_sync(&self, topic: &TopicName, view: &PartitionView, node: BrokerId, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
-        let PartitionView { partition, leader, replicas, isr, .. } = view;
-        let is_being_added =
-            |replica: &BrokerId| self.adding.contains(&(TopicPartition { topic: topic.clone(), partition: *partition }, *replica));
+    /// As in Kafka, a replica that is being added does not make its partition under-replicated. It
+    /// matters only if the fault reaches it.
+    fn check_in_sync(
+        &self,
+        topic: &TopicName,
+        view: &PartitionView,
+        node: BrokerId,
+        down: &BTreeSet<BrokerId>,
+    ) -> Result<(), Blocker> {
+        let PartitionView {
+            partition,
+            leader,
+            replicas,
+            isr,
+            ..
+        } = view;
+        let is_being_added = |replica: &BrokerId| {
+            self.adding.contains(&(
+                TopicPartition {
+                    topic: topic.clone(),
+                    partition: *partition,
+                },
+                *replica,
+            ))
+        };
         let (added, lagging): (Vec<BrokerId>, Vec<BrokerId>) = replicas
             .iter()
             .filter(|replica| !isr.contains(replica) && !down.contains(replica))
             .partition(|replica| is_being_added(replica));
-        if !lagging.is_empty() || (leader.is_none() && !replicas.iter().any(|replica| down.contains(replica))) {
-            return Err(Blocker::Passing(format!("{topic}/{partition} is under-replicated (ISR {} of {})", join(isr), join(replicas))));
+        if !lagging.is_empty()
+            || (leader.is_none() && !replicas.iter().any(|replica| down.contains(replica)))
+        {
+            return Err(Blocker::Passing(format!(
+                "{topic}/{partition} is under-replicated (ISR {} of {})",
+                join(isr),
+                join(replicas)
+            )));
         }
         if !added.is_empty() && replicas.contains(&node) {
-            let why = format!("a reassignment is adding broker {} to {topic}/{partition}, and it is not in sync yet", join(&added));
+            let why = format!(
+                "a reassignment is adding broker {} to {topic}/{partition}, and it is not in sync \
+                 yet",
+                join(&added)
+            );
             return Err(Blocker::Passing(why));
         }
         Ok(())
@@ -96,43 +149,80 @@ impl Health {
     fn check_replicas(
         &self,
         topic: &TopicName,
-        PartitionView { partition, replicas, .. }: &PartitionView,
-        &Candidate { node, loses_data, .. }: &Candidate,
+        PartitionView {
+            partition,
+            replicas,
+            ..
+        }: &PartitionView,
+        &Candidate {
+            node, loses_data, ..
+        }: &Candidate,
         down: &BTreeSet<BrokerId>,
     ) -> Result<(), Blocker> {
         if !replicas.contains(&node) {
             return Ok(());
         }
-        let left = replicas.iter().filter(|replica| **replica != node && !down.contains(replica)).count();
+        let left = replicas
+            .iter()
+            .filter(|replica| **replica != node && !down.contains(replica))
+            .count();
         let needed = self.min_isr.get(topic).copied().unwrap_or(1);
-        let others = Vec::from_iter(replicas.iter().copied().filter(|replica| *replica != node && down.contains(replica)));
+        let others = Vec::from_iter(
+            replicas
+                .iter()
+                .copied()
+                .filter(|replica| *replica != node && down.contains(replica)),
+        );
         let (when, remedy) = if others.is_empty() {
             (String::new(), "add replicas to that topic first")
         } else {
-            (format!(" while node {} is down", join(&others)), "repair one fault before the next, and wait for `isr-full`")
+            (
+                format!(" while node {} is down", join(&others)),
+                "repair one fault before the next, and wait for `isr-full`",
+            )
         };
         Err(Blocker::Final(match left {
             0 => format!("{topic}/{partition} would go offline{when}; {remedy}"),
-            _ if left < needed => format!("{topic}/{partition} would fall below its min.insync.replicas of {needed}{when}; {remedy}"),
-            _ if loses_data => format!("it would lose its replica of {topic}/{partition}; put its log directory on a persistent volume"),
+            _ if left < needed => format!(
+                "{topic}/{partition} would fall below its min.insync.replicas of {needed}{when}; \
+                 {remedy}"
+            ),
+            _ if loses_data => format!(
+                "it would lose its replica of {topic}/{partition}; put its log directory on a \
+                 persistent volume"
+            ),
             _ => return Ok(()),
         }))
     }
 
     /// Without a majority of the voters, no leader moves away from a broker that is down.
-    fn check_quorum(&self, quorum: &QuorumView, node: BrokerId, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+    fn check_quorum(
+        &self,
+        quorum: &QuorumView,
+        node: BrokerId,
+        down: &BTreeSet<BrokerId>,
+    ) -> Result<(), Blocker> {
         let is_gone = |id: &BrokerId| *id == node || down.contains(id);
         if !self.brokers.iter().any(is_gone) {
             return Ok(());
         }
-        let latest_ms = quorum.voters.iter().filter_map(|voter| voter.last_fetch_ms).max();
+        let latest_ms = quorum
+            .voters
+            .iter()
+            .filter_map(|voter| voter.last_fetch_ms)
+            .max();
         let left = quorum.voters.iter().filter(|voter| !is_gone(&voter.id));
         let fetching = left.clone().filter(|voter| {
-            voter.id == quorum.leader || voter.last_fetch_ms.zip(latest_ms).is_some_and(|(own, latest)| latest - own <= FETCH_LAG_MAX_MS)
+            voter.id == quorum.leader
+                || voter
+                    .last_fetch_ms
+                    .zip(latest_ms)
+                    .is_some_and(|(own, latest)| latest - own <= FETCH_LAG_MAX_MS)
         });
         let all = quorum.voters.len();
         let fetching = fetching.count();
-        let why = format!("only {fetching} of {all} controllers would remain, so no leader could move");
+        let why =
+            format!("only {fetching} of {all} controllers would remain, so no leader could move");
         match (2 * left.count() > all, 2 * fetching > all) {
             (_, true) => Ok(()),
             (true, false) => Err(Blocker::Passing(why)),
@@ -149,7 +239,9 @@ mod tests {
 
     fn health(replicas: &[i32], isr: &[i32], min_isr: usize) -> Health {
         Health {
-            topics: vec![TopicView::orders(vec![PartitionView::sample(0, None, replicas, isr)])],
+            topics: vec![TopicView::orders(vec![PartitionView::sample(
+                0, None, replicas, isr,
+            )])],
             adding: BTreeSet::new(),
             min_isr: [("orders".into(), min_isr)].into(),
             brokers: [1, 2, 3].map(BrokerId).into(),
@@ -159,24 +251,44 @@ mod tests {
 
     fn outcome(health: &Health, node: i32, down: &[i32]) -> String {
         let candidate = &Candidate::new(BrokerId(node), false);
-        format!("{:?}", health.check(candidate, &down.iter().copied().map(BrokerId).collect()))
+        format!(
+            "{:?}",
+            health.check(candidate, &down.iter().copied().map(BrokerId).collect())
+        )
     }
 
     #[test]
     fn a_partition_must_keep_its_minimum_isr() {
         for (health, down, expected) in [
             (health(&[1, 2, 3], &[1, 2, 3], 2), &[][..], "Ok"),
-            (health(&[1, 2, 3], &[1, 2], 1), &[], "Passing(\"orders/0 is under-replicated"),
-            (health(&[2, 3], &[2], 1), &[], "Passing(\"orders/0 is under-replicated"),
-            (health(&[1], &[1], 1), &[], "Final(\"orders/0 would go offline;"),
+            (
+                health(&[1, 2, 3], &[1, 2], 1),
+                &[],
+                "Passing(\"orders/0 is under-replicated",
+            ),
+            (
+                health(&[2, 3], &[2], 1),
+                &[],
+                "Passing(\"orders/0 is under-replicated",
+            ),
+            (
+                health(&[1], &[1], 1),
+                &[],
+                "Final(\"orders/0 would go offline;",
+            ),
             (health(&[2], &[2], 1), &[], "Ok"),
-            (health(&[1, 2], &[1, 2], 2), &[], "Final(\"orders/0 would fall below its min.insync.replicas of 2;"),
+            (
+                health(&[1, 2], &[1, 2], 2),
+                &[],
+                "Final(\"orders/0 would fall below its min.insync.replicas of 2;",
+            ),
             (health(&[1, 2, 3], &[1, 2], 1), &[3], "Ok"),
             // The ISR still lists the broker that was just killed.
             (
                 health(&[1, 2, 3], &[1, 2, 3], 2),
                 &[3],
-                "Final(\"orders/0 would fall below its min.insync.replicas of 2 while node 3 is down",
+                "Final(\"orders/0 would fall below its min.insync.replicas of 2 while node 3 is \
+                 down",
             ),
         ] {
             let found = outcome(&health, 1, down);
@@ -186,24 +298,42 @@ mod tests {
 
     #[test]
     fn a_reassignment_blocks_only_faults_on_its_own_brokers() {
-        let partition = TopicPartition { topic: "orders".into(), partition: crate::ids::PartitionIndex(0) };
-        let moving = |isr| Health { adding: [(partition.clone(), BrokerId(3))].into(), ..health(&[1, 4, 3], isr, 1) };
+        let partition = TopicPartition {
+            topic: "orders".into(),
+            partition: crate::ids::PartitionIndex(0),
+        };
+        let moving = |isr| Health {
+            adding: [(partition.clone(), BrokerId(3))].into(),
+            ..health(&[1, 4, 3], isr, 1)
+        };
         assert_eq!(outcome(&moving(&[1, 4]), 2, &[]), "Ok(())");
-        assert!(outcome(&moving(&[1, 4]), 1, &[]).contains("Passing(\"a reassignment is adding broker 3 to orders/0"));
+        assert!(
+            outcome(&moving(&[1, 4]), 1, &[])
+                .contains("Passing(\"a reassignment is adding broker 3 to orders/0")
+        );
         assert!(outcome(&moving(&[1]), 2, &[]).contains("is under-replicated"));
     }
 
     #[test]
     fn faults_that_the_plan_overlaps_are_refused_before_either_happens() {
-        let second = Candidate { also_down: [BrokerId(3)].into(), ..Candidate::new(BrokerId(1), false) };
-        let check = |min_isr| health(&[1, 2, 3], &[1, 2, 3], min_isr).check(&second, &BTreeSet::new());
-        assert!(matches!(check(2), Err(Blocker::Final(why)) if why.contains("while node 3 is down")));
+        let second = Candidate {
+            also_down: [BrokerId(3)].into(),
+            ..Candidate::new(BrokerId(1), false)
+        };
+        let check =
+            |min_isr| health(&[1, 2, 3], &[1, 2, 3], min_isr).check(&second, &BTreeSet::new());
+        assert!(
+            matches!(check(2), Err(Blocker::Final(why)) if why.contains("while node 3 is down"))
+        );
         assert_eq!(check(1), Ok(()));
     }
 
     #[test]
     fn a_node_without_persistent_storage_must_hold_no_replica() {
-        let check = |node| health(&[1, 2], &[1, 2], 1).check(&Candidate::new(BrokerId(node), true), &BTreeSet::new());
+        let check = |node| {
+            health(&[1, 2], &[1, 2], 1)
+                .check(&Candidate::new(BrokerId(node), true), &BTreeSet::new())
+        };
         assert!(matches!(check(1), Err(Blocker::Final(why)) if why.contains("persistent volume")));
         assert_eq!(check(3), Ok(()));
     }
@@ -212,7 +342,12 @@ mod tests {
     fn a_broker_goes_down_only_while_the_quorum_has_a_majority() {
         for (fetches_ms, node, down, expected) in [
             (&[(1, 9_000), (2, 9_000), (3, 9_000)][..], 1, &[][..], "Ok"),
-            (&[(1, 9_000), (2, 9_000), (3, 1_000)], 2, &[], "Passing(\"only 1 of 3 controllers"),
+            (
+                &[(1, 9_000), (2, 9_000), (3, 1_000)],
+                2,
+                &[],
+                "Passing(\"only 1 of 3 controllers",
+            ),
             (&[(1, 9_000)], 1, &[], "Final(\"only 0 of 1 controllers"),
             (&[(7, 9_000)], 7, &[], "Ok"),
             (&[(7, 9_000)], 1, &[7], "Final(\"only 0 of 1 controllers"),
@@ -224,9 +359,21 @@ mod tests {
                 last_caught_up_ms: None,
             };
             let voters: Vec<_> = fetches_ms.iter().map(voter).collect();
-            let quorum =
-                QuorumView { leader: voters[0].id, leader_epoch: LeaderEpoch(1), high_watermark: 0, voters, observers: Vec::new() };
-            let found = outcome(&Health { quorum: Some(quorum), ..health(&[1, 2, 3], &[1, 2, 3], 2) }, node, down);
+            let quorum = QuorumView {
+                leader: voters[0].id,
+                leader_epoch: LeaderEpoch(1),
+                high_watermark: 0,
+                voters,
+                observers: Vec::new(),
+            };
+            let found = outcome(
+                &Health {
+                    quorum: Some(quorum),
+                    ..health(&[1, 2, 3], &[1, 2, 3], 2)
+                },
+                node,
+                down,
+            );
             assert!(found.contains(expected), "{found}");
         }
     }

@@ -1,6 +1,7 @@
 //! A Kubernetes API client for one namespace, used for worker Jobs and for brokers in pods.
 //!
-//! Objects are plain JSON. The generated types would add megabytes to the binary for the few fields that are read.
+//! Objects are plain JSON. The generated types would add megabytes to the binary for the few fields
+//! that are read.
 
 pub(crate) mod brokers;
 mod proxy;
@@ -40,13 +41,29 @@ pub(crate) type RbacRule = (&'static str, &'static str, &'static [&'static str])
 pub(crate) const STREAM_VERBS: &[&str] = &["create", "get"];
 
 pub(crate) fn role(name: &str, namespace: Option<&str>, rules: &[RbacRule]) -> Value {
-    let rules: Vec<Value> =
-        rules.iter().map(|(group, resource, verbs)| json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })).collect();
-    json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": metadata(name, namespace), "rules": rules })
+    let rules: Vec<Value> = rules
+        .iter()
+        .map(|(group, resource, verbs)| {
+            json!(
+                { "apiGroups": [group], "resources": [resource], "verbs": verbs }
+            )
+        })
+        .collect();
+    json!(
+        {
+            "apiVersion": "rbac.authorization.k8s.io/v1",
+            "kind": "Role",
+            "metadata": metadata(name, namespace),
+            "rules": rules
+        }
+    )
 }
 
 pub(crate) fn metadata(name: &str, namespace: Option<&str>) -> Value {
-    namespace.map_or_else(|| json!({ "name": name }), |namespace| json!({ "name": name, "namespace": namespace }))
+    namespace.map_or_else(
+        || json!({ "name": name }),
+        |namespace| json!({ "name": name, "namespace": namespace }),
+    )
 }
 
 /// The value as a string, or an empty string.
@@ -81,149 +98,301 @@ pub(crate) struct Kube {
 /// Hides the parsers' messages, which can quote a token or a key.
 fn unusable_config(error: &KubeconfigError) -> ClusterError {
     let why = match error {
-        KubeconfigError::Parse(_) | KubeconfigError::InvalidStructure(_) => "it is not a valid kubeconfig file".to_owned(),
+        KubeconfigError::Parse(_) | KubeconfigError::InvalidStructure(_) => {
+            "it is not a valid kubeconfig file".to_owned()
+        }
         other => other.to_string(),
     };
-    ClusterError::misuse(format!("cannot use the kubeconfig: {why}; check --kubeconfig, KUBECONFIG and --context"))
+    ClusterError::misuse(format!(
+        "cannot use the kubeconfig: {why}; check --kubeconfig, KUBECONFIG and --context"
+    ))
 }
 
-/// Tries the files that the client library will read. A pipe can be read only once, so it is left out.
+/// Tries the files that the client library will read. A pipe can be read only once, so it is left
+/// out.
 fn try_kubeconfigs(target: &KubeTarget) -> Result<(), ClusterError> {
-    let paths = match (&target.kubeconfig, std::env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty())) {
+    let paths = match (
+        &target.kubeconfig,
+        std::env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()),
+    ) {
         (Some(path), _) => vec![path.clone()],
         (None, Some(paths)) => std::env::split_paths(&paths).collect(),
         (None, None) => Vec::from_iter(std::env::home_dir().map(|home| home.join(".kube/config"))),
     };
     for path in paths.iter().filter(|path| path.is_file()) {
-        if let Some(why) =
-            bounded::try_first(&Task::Kubeconfig(path.as_os_str().as_encoded_bytes().to_vec())).err().and_then(Failure::exceeded)
+        if let Some(why) = bounded::try_first(&Task::Kubeconfig(
+            path.as_os_str().as_encoded_bytes().to_vec(),
+        ))
+        .err()
+        .and_then(Failure::exceeded)
         {
-            return Err(ClusterError::misuse(format!("cannot use the kubeconfig {}: {why}", path.display())));
+            return Err(ClusterError::misuse(format!(
+                "cannot use the kubeconfig {}: {why}",
+                path.display()
+            )));
         }
     }
     Ok(())
 }
 
 pub(crate) fn parse_kubeconfig(path: &std::path::Path) -> Result<(), String> {
-    Kubeconfig::read_from(path).map(drop).map_err(|error| unusable_config(&error).to_string())
+    Kubeconfig::read_from(path)
+        .map(drop)
+        .map_err(|error| unusable_config(&error).to_string())
 }
 
 fn describe(error: &kube_client::Error) -> String {
     match error {
         kube_client::Error::Api(status) => status.message.clone(),
         // The output of a credential plugin can hold a token.
-        kube_client::Error::Auth(_) => "the kubeconfig's credentials cannot be obtained; check them with `kubectl auth whoami`".to_owned(),
+        kube_client::Error::Auth(_) => "the kubeconfig's credentials cannot be obtained; check \
+                                        them with `kubectl auth whoami`"
+            .to_owned(),
         other => root_cause(other),
     }
 }
 
 impl Kube {
     /// Connects and checks `rules`. The error lists every missing permission.
-    pub(crate) async fn connect(target: &KubeTarget, rules: &[RbacRule]) -> Result<Self, ClusterError> {
+    pub(crate) async fn connect(
+        target: &KubeTarget,
+        rules: &[RbacRule],
+    ) -> Result<Self, ClusterError> {
         try_kubeconfigs(target)?;
-        let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
+        let (mut config, context) = Self::config(target)
+            .await
+            .map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.read_timeout = None;
-        let proxy = config.proxy_url.as_ref().map_or_else(String::new, |url| format!(" through the proxy {}", proxy::shown(url)));
+        let proxy = config.proxy_url.as_ref().map_or_else(String::new, |url| {
+            format!(" through the proxy {}", proxy::shown(url))
+        });
         let server = format!("{}{proxy}", config.cluster_url);
-        let namespace = target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-        let client =
-            Client::try_from(config).map_err(|error| ClusterError::misuse(format!("cannot use the kubeconfig: {}", describe(&error))))?;
-        let kube = Self { client, server, context, namespace };
-        let wanted = rules.iter().flat_map(|(group, resource, verbs)| verbs.iter().map(move |verb| (*group, *resource, *verb)));
+        let namespace = target
+            .namespace
+            .clone()
+            .unwrap_or_else(|| config.default_namespace.clone());
+        let client = Client::try_from(config).map_err(|error| {
+            ClusterError::misuse(format!("cannot use the kubeconfig: {}", describe(&error)))
+        })?;
+        let kube = Self {
+            client,
+            server,
+            context,
+            namespace,
+        };
+        let wanted = rules.iter().flat_map(|(group, resource, verbs)| {
+            verbs.iter().map(move |verb| (*group, *resource, *verb))
+        });
         let missing: Vec<String> =
-            try_join_all(wanted.map(|wanted| kube.missing_permission(wanted))).await?.into_iter().flatten().collect();
+            try_join_all(wanted.map(|wanted| kube.missing_permission(wanted)))
+                .await?
+                .into_iter()
+                .flatten()
+                .collect();
         if missing.is_empty() {
             return Ok(kube);
         }
         let namespace = &kube.namespace;
         let missing = missing.join(", ");
         let hint = "`chaos run --dry-run` prints the Role that is needed";
-        Err(ClusterError::unusable(format!("missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}")))
+        Err(ClusterError::unusable(format!(
+            "missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}"
+        )))
     }
 
     /// Describes the namespace and cluster, worded to follow "in the".
     fn context(&self) -> String {
-        let cluster =
-            self.context.as_ref().map_or_else(|| "this pod's cluster".to_owned(), |name| format!("the Kubernetes context `{name}`"));
-        format!("namespace `{}` of {cluster}, at {}", self.namespace, self.server)
+        let cluster = self.context.as_ref().map_or_else(
+            || "this pod's cluster".to_owned(),
+            |name| format!("the Kubernetes context `{name}`"),
+        );
+        format!(
+            "namespace `{}` of {cluster}, at {}",
+            self.namespace, self.server
+        )
     }
 
-    async fn config(KubeTarget { kubeconfig, context, .. }: &KubeTarget) -> Result<(Config, Option<String>), KubeconfigError> {
-        let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
-        let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
+    async fn config(
+        KubeTarget {
+            kubeconfig,
+            context,
+            ..
+        }: &KubeTarget,
+    ) -> Result<(Config, Option<String>), KubeconfigError> {
+        let read = kubeconfig
+            .as_ref()
+            .map_or_else(Kubeconfig::read, Kubeconfig::read_from);
+        let is_default = kubeconfig.is_none()
+            && context.is_none()
+            && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
         let file = match read {
-            Err(error @ (KubeconfigError::ReadConfig(..) | KubeconfigError::FindPath)) if is_default => {
-                return Config::incluster().map(|config| (config, None)).map_err(|_| error);
+            Err(error @ (KubeconfigError::ReadConfig(..) | KubeconfigError::FindPath))
+                if is_default =>
+            {
+                return Config::incluster()
+                    .map(|config| (config, None))
+                    .map_err(|_| error);
             }
             read => read?,
         };
         let name = context.clone().or_else(|| file.current_context.clone());
         let has_own_proxy = proxy::is_configured(&file, name.as_deref());
-        let mut config =
-            Config::from_custom_kubeconfig(file, &KubeConfigOptions { context: context.clone(), ..Default::default() }).await?;
+        let mut config = Config::from_custom_kubeconfig(
+            file,
+            &KubeConfigOptions {
+                context: context.clone(),
+                ..Default::default()
+            },
+        )
+        .await?;
         if !has_own_proxy && proxy::is_exempt(&config.cluster_url, &proxy::no_proxy()) {
             config.proxy_url = None;
         }
         Ok((config, name))
     }
 
-    async fn missing_permission(&self, (group, resource, verb): (&str, &str, &str)) -> Result<Option<String>, ClusterError> {
+    async fn missing_permission(
+        &self,
+        (group, resource, verb): (&str, &str, &str),
+    ) -> Result<Option<String>, ClusterError> {
         let (name, subresource) = resource.split_once('/').unwrap_or((resource, ""));
-        let attributes = json!({ "namespace": self.namespace, "group": group, "resource": name, "subresource": subresource, "verb": verb });
+        let attributes = json!(
+            {
+                "namespace": self.namespace,
+                "group": group,
+                "resource": name,
+                "subresource": subresource,
+                "verb": verb
+            }
+        );
         let review = json!({ "spec": { "resourceAttributes": attributes } });
         let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews".to_owned();
-        let response = self.send(Method::POST, path, Some(&review), "check permissions").await?;
+        let response = self
+            .send(Method::POST, path, Some(&review), "check permissions")
+            .await?;
         Ok((response["status"]["allowed"] != true).then(|| format!("{verb} {resource}")))
     }
 
-    async fn with_timeout<T>(&self, doing: impl Display, call: impl Future<Output = kube_client::Result<T>>) -> Result<T, ClusterError> {
+    async fn with_timeout<T>(
+        &self,
+        doing: impl Display,
+        call: impl Future<Output = kube_client::Result<T>>,
+    ) -> Result<T, ClusterError> {
         let why = match timeout(RESPONSE_TIMEOUT, call).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) => describe(&error),
             Err(_) => format!("no response within {} s", RESPONSE_TIMEOUT.as_secs()),
         };
-        Err(ClusterError::unusable(format!("cannot {doing} at the Kubernetes API server {}: {why}", self.server)))
+        Err(ClusterError::unusable(format!(
+            "cannot {doing} at the Kubernetes API server {}: {why}",
+            self.server
+        )))
     }
 
     /// Returns `null` for a 404, except for a POST.
-    async fn send(&self, method: Method, path: String, body: Option<&Value>, doing: &str) -> Result<Value, ClusterError> {
+    async fn send(
+        &self,
+        method: Method,
+        path: String,
+        body: Option<&Value>,
+        doing: &str,
+    ) -> Result<Value, ClusterError> {
         let call = async {
-            let request = Request::builder().method(method.clone()).uri(path).header("content-type", "application/json");
-            let request =
-                request.body(body.map(Value::to_string).unwrap_or_default().into_bytes()).map_err(kube_client::Error::HttpError)?;
+            let request = Request::builder()
+                .method(method.clone())
+                .uri(path)
+                .header("content-type", "application/json");
+            let request = request
+                .body(body.map(Value::to_string).unwrap_or_default().into_bytes())
+                .map_err(kube_client::Error::HttpError)?;
             match self.client.request_text(request).await {
-                Err(kube_client::Error::Api(status)) if status.code == 404 && method != Method::POST => Ok(Value::Null),
-                response => serde_json::from_str(&response?).map_err(kube_client::Error::SerdeError),
+                Err(kube_client::Error::Api(status))
+                    if status.code == 404 && method != Method::POST =>
+                {
+                    Ok(Value::Null)
+                }
+                response => {
+                    serde_json::from_str(&response?).map_err(kube_client::Error::SerdeError)
+                }
             }
         };
         self.with_timeout(doing, call).await
     }
 
     fn path(&self, resource: &str) -> String {
-        format!("/{}/namespaces/{}/{resource}", if resource == "jobs" { "apis/batch/v1" } else { "api/v1" }, self.namespace)
+        format!(
+            "/{}/namespaces/{}/{resource}",
+            if resource == "jobs" {
+                "apis/batch/v1"
+            } else {
+                "api/v1"
+            },
+            self.namespace
+        )
     }
 
-    pub(crate) async fn create(&self, resource: &str, object: &Value) -> Result<Value, ClusterError> {
-        self.send(Method::POST, self.path(resource), Some(object), &format!("create {resource}")).await
+    pub(crate) async fn create(
+        &self,
+        resource: &str,
+        object: &Value,
+    ) -> Result<Value, ClusterError> {
+        self.send(
+            Method::POST,
+            self.path(resource),
+            Some(object),
+            &format!("create {resource}"),
+        )
+        .await
     }
 
     async fn get(&self, resource: &str, name: &str) -> Result<Value, ClusterError> {
-        self.send(Method::GET, format!("{}/{name}", self.path(resource)), None, &format!("get {resource}/{name}")).await
+        self.send(
+            Method::GET,
+            format!("{}/{name}", self.path(resource)),
+            None,
+            &format!("get {resource}/{name}"),
+        )
+        .await
     }
 
     /// `selector` is a query parameter with its value.
-    pub(crate) async fn list(&self, resource: &str, selector: (&str, &str)) -> Result<Vec<Value>, ClusterError> {
-        let query = form_urlencoded::Serializer::new(String::new()).append_pair(selector.0, selector.1).finish();
-        let list = self.send(Method::GET, format!("{}?{query}", self.path(resource)), None, &format!("list {resource}")).await?;
+    pub(crate) async fn list(
+        &self,
+        resource: &str,
+        selector: (&str, &str),
+    ) -> Result<Vec<Value>, ClusterError> {
+        let query = form_urlencoded::Serializer::new(String::new())
+            .append_pair(selector.0, selector.1)
+            .finish();
+        let list = self
+            .send(
+                Method::GET,
+                format!("{}?{query}", self.path(resource)),
+                None,
+                &format!("list {resource}"),
+            )
+            .await?;
         Ok(items(&list["items"]).to_vec())
     }
 
     /// `options` are `DeleteOptions`.
-    pub(crate) async fn delete(&self, resource: &str, name: &str, options: &Value) -> Result<(), ClusterError> {
+    pub(crate) async fn delete(
+        &self,
+        resource: &str,
+        name: &str,
+        options: &Value,
+    ) -> Result<(), ClusterError> {
         let path = format!("{}/{name}", self.path(resource));
-        self.send(Method::DELETE, path, Some(options), &format!("delete {resource}/{name}")).await.map(drop)
+        self.send(
+            Method::DELETE,
+            path,
+            Some(options),
+            &format!("delete {resource}/{name}"),
+        )
+        .await
+        .map(drop)
     }
 
     fn pods(&self) -> Api<k8s_openapi::api::core::v1::Pod> {
@@ -231,20 +400,45 @@ impl Kube {
     }
 
     /// A connection to a port on the pod's loopback interface.
-    pub(crate) async fn forward(&self, pod: &str, port: u16) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
-        let mut forwarder = self.with_timeout(format!("connect to the pod {pod}"), self.pods().portforward(pod, &[port])).await?;
-        forwarder.take_stream(port).ok_or_else(|| ClusterError::unusable(format!("the pod {pod} has no stream for port {port}")))
+    pub(crate) async fn forward(
+        &self,
+        pod: &str,
+        port: u16,
+    ) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
+        let mut forwarder = self
+            .with_timeout(
+                format!("connect to the pod {pod}"),
+                self.pods().portforward(pod, &[port]),
+            )
+            .await?;
+        forwarder.take_stream(port).ok_or_else(|| {
+            ClusterError::unusable(format!("the pod {pod} has no stream for port {port}"))
+        })
     }
 
-    /// The standard output of a shell script, which may be incomplete. It is empty if the container has no shell.
-    async fn shell(&self, pod: &str, container: &str, script: &str) -> Result<String, ClusterError> {
+    /// The standard output of a shell script, which may be incomplete. It is empty if the container
+    /// has no shell.
+    async fn shell(
+        &self,
+        pod: &str,
+        container: &str,
+        script: &str,
+    ) -> Result<String, ClusterError> {
         let pods = self.pods();
         let parameters = AttachParams::default().container(container).stderr(false);
-        let mut process =
-            self.with_timeout(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;
+        let mut process = self
+            .with_timeout(
+                format!("run a command in the pod {pod}"),
+                pods.exec(pod, ["sh", "-c", script], &parameters),
+            )
+            .await?;
         let mut output = Vec::new();
         if let Some(stdout) = process.stdout() {
-            let _ = timeout(RESPONSE_TIMEOUT, stdout.take(1 << 16).read_to_end(&mut output)).await;
+            let _ = timeout(
+                RESPONSE_TIMEOUT,
+                stdout.take(1 << 16).read_to_end(&mut output),
+            )
+            .await;
         }
         Ok(String::from_utf8_lossy(&output).into_owned())
     }

@@ -1,7 +1,7 @@
 //! One proxied connection: moves bytes between two sockets as directed by `flow`.
 //!
-//! The proxy must be transparent to the client: closes and resets are forwarded in both directions, and the client's connection is reset at
-//! once if the broker is unreachable.
+//! The proxy must be transparent to the client: closes and resets are forwarded in both directions,
+//! and the client's connection is reset at once if the broker is unreachable.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,12 +61,27 @@ type LinkKey = (BrokerId, Option<String>);
 type Lanes = [Cell<Lane>; 2];
 
 impl ThreadState {
-    pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>, consumers: watch::Receiver<BTreeSet<String>>) -> Self {
-        Self { clock, consumers, buffer: RefCell::default(), lanes: RefCell::default(), refused }
+    pub(super) fn new(
+        clock: Clock,
+        refused: Arc<AtomicU64>,
+        consumers: watch::Receiver<BTreeSet<String>>,
+    ) -> Self {
+        Self {
+            clock,
+            consumers,
+            buffer: RefCell::default(),
+            lanes: RefCell::default(),
+            refused,
+        }
     }
 
     /// Reads at most `room` bytes. `None`: the end of the stream.
-    fn read(&self, context: &mut Context<'_>, stream: &mut (impl AsyncRead + Unpin), room: usize) -> Poll<io::Result<Option<Bytes>>> {
+    fn read(
+        &self,
+        context: &mut Context<'_>,
+        stream: &mut (impl AsyncRead + Unpin),
+        room: usize,
+    ) -> Poll<io::Result<Option<Bytes>>> {
         let mut buffer = self.buffer.borrow_mut();
         buffer.clear();
         buffer.reserve(READ_BYTES);
@@ -113,21 +128,29 @@ struct Session {
 }
 
 impl Connection {
-    /// The fault for a client whose id has not arrived yet. If some group is exempt from a reset, the connection waits for the id.
+    /// The fault for a client whose id has not arrived yet. If some group is exempt from a reset,
+    /// the connection waits for the id.
     fn fault_until_identified(&mut self) -> ClientFault {
         let links = self.links.borrow_and_update();
         match links.fault(self.broker, None) {
-            ClientFault::Reset if !links.is_so(self.broker, None, ClientFault::Reset) => ClientFault::BlackHole,
+            ClientFault::Reset if !links.is_so(self.broker, None, ClientFault::Reset) => {
+                ClientFault::BlackHole
+            }
             fault => fault,
         }
     }
 
     pub(super) async fn serve(mut self, client: TcpStream) {
-        let group = self.decoder.as_ref().map(|decoder| decoder.group().to_owned());
+        let group = self
+            .decoder
+            .as_ref()
+            .map(|decoder| decoder.group().to_owned());
         let mut identifier = ClientIdentifier::default();
         let fault = if group.is_some() {
             identifier.finish();
-            self.links.borrow_and_update().fault(self.broker, group.as_deref())
+            self.links
+                .borrow_and_update()
+                .fault(self.broker, group.as_deref())
         } else {
             self.fault_until_identified()
         };
@@ -148,12 +171,21 @@ impl Connection {
         if client.set_nodelay(true).is_err() {
             return;
         }
-        let Some(mut client) = session.accept(client).await else { return };
-        let Some(mut broker) = session.connect_to_broker(&mut client).await else { return };
+        let Some(mut client) = session.accept(client).await else {
+            return;
+        };
+        let Some(mut broker) = session.connect_to_broker(&mut client).await else {
+            return;
+        };
         if session.pump(&mut client, &mut broker).await == Directive::CloseBroker {
             drop(broker);
             session.serve_half_open(&mut client).await;
-        } else if let Some((request, delay)) = session.connection.decoder.as_mut().and_then(Decoder::take_held) {
+        } else if let Some((request, delay)) = session
+            .connection
+            .decoder
+            .as_mut()
+            .and_then(Decoder::take_held)
+        {
             drop((session, client));
             tokio::time::sleep(delay).await;
             // A broker that has closed the connection does not get the request, as without a proxy.
@@ -162,7 +194,8 @@ impl Connection {
     }
 }
 
-/// Keeps the connection open until it is cancelled, because a broker discards the requests of a closed one.
+/// Keeps the connection open until it is cancelled, because a broker discards the requests of a
+/// closed one.
 async fn deliver(broker: &mut Stream<TcpStream>, request: &[u8]) -> io::Result<u64> {
     broker.write_all(request).await?;
     broker.flush().await?;
@@ -192,10 +225,20 @@ impl Session {
         None
     }
 
-    /// Connects to the broker once the link is not a black hole. `None`: the client's connection ended first.
+    /// Connects to the broker once the link is not a black hole. `None`: the client's connection
+    /// ended first.
     async fn connect_to_broker(&mut self, client: &mut ClientStream) -> Option<Stream<TcpStream>> {
-        let security = self.connection.decoder.as_ref().map(|decoder| decoder.config().security.clone()).unwrap_or_default();
-        let mut connecting = Box::pin(handshakes::connect(self.connection.target.clone(), security, self.connection.thread.clock.clone()));
+        let security = self
+            .connection
+            .decoder
+            .as_ref()
+            .map(|decoder| decoder.config().security.clone())
+            .unwrap_or_default();
+        let mut connecting = Box::pin(handshakes::connect(
+            self.connection.target.clone(),
+            security,
+            self.connection.thread.clock.clone(),
+        ));
         loop {
             self.reload_fault_if_changed();
             if self.directive != Directive::Continue {
@@ -210,7 +253,9 @@ impl Session {
             let mut links = self.connection.links.clone();
             tokio::select! {
                 connected = &mut connecting, if may_pass => {
-                    let (broker, login) = connected.inspect_err(|error| self.fail(client, error)).ok()?;
+                    let (broker, login) = connected.inspect_err(
+                        |error| self.fail(client, error)
+                    ).ok()?;
                     self.login = login;
                     return Some(broker);
                 }
@@ -222,19 +267,36 @@ impl Session {
 
     fn fail(&self, client: &ClientStream, error: &io::Error) {
         self.connection.thread.count_fd_error(error);
-        if let Some((decoder, (handshake, failure))) = self.connection.decoder.as_ref().zip(handshakes::failure_in(error)) {
-            decoder.observe(ProxyEvent::HandshakeFailed(handshake, &format!("the broker {failure}")));
+        if let Some((decoder, (handshake, failure))) = self
+            .connection
+            .decoder
+            .as_ref()
+            .zip(handshakes::failure_in(error))
+        {
+            decoder.observe(ProxyEvent::HandshakeFailed(
+                handshake,
+                &format!("the broker {failure}"),
+            ));
             decoder.observe(ProxyEvent::TlsFailed(&failure));
         }
         reset(socket_of(client));
     }
 
-    /// Authenticates to the broker again, if a request waits for that and no response has been read in part.
+    /// Authenticates to the broker again, if a request waits for that and no response has been read
+    /// in part.
     async fn renew_login(&mut self, client: &ClientStream, broker: &mut Stream<TcpStream>) {
-        let is_ready = self.connection.decoder.as_mut().is_some_and(|decoder| decoder.framer(Side::Broker).is_between_frames());
-        let Some(login) = self.login.take_if(|_| is_ready) else { return };
+        let is_ready = self
+            .connection
+            .decoder
+            .as_mut()
+            .is_some_and(|decoder| decoder.framer(Side::Broker).is_between_frames());
+        let Some(login) = self.login.take_if(|_| is_ready) else {
+            return;
+        };
         let mut earlier = Vec::new();
-        let renewed = login.renew(broker, &self.connection.thread.clock, &mut earlier).await;
+        let renewed = login
+            .renew(broker, &self.connection.thread.clock, &mut earlier)
+            .await;
         let now = self.now();
         for frame in earlier {
             self.on_received(Side::Broker, frame, now);
@@ -252,7 +314,11 @@ impl Session {
     }
 
     /// Moves bytes until the connection has ended (`Continue`), is reset, or is half open.
-    async fn pump(&mut self, client: &mut ClientStream, broker: &mut Stream<TcpStream>) -> Directive {
+    async fn pump(
+        &mut self,
+        client: &mut ClientStream,
+        broker: &mut Stream<TcpStream>,
+    ) -> Directive {
         let clock = self.connection.thread.clock.clone();
         loop {
             if self.awaits_login {
@@ -268,12 +334,26 @@ impl Session {
             }
             let now = self.now();
             let mut links = self.connection.links.clone();
-            let next_at =
-                self.flow.next_at(now).into_iter().chain(self.connection.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
+            let next_at = self
+                .flow
+                .next_at(now)
+                .into_iter()
+                .chain(
+                    self.connection
+                        .decoder
+                        .as_ref()
+                        .and_then(|decoder| decoder.next_at(now)),
+                )
+                .min();
             let gate = self.connection.decoder.as_ref().and_then(Decoder::gate);
             let transfer = poll_fn(|context| {
-                let requests = self.read(context, client, Side::Client) | self.write(context, broker, Side::Broker);
-                progress(requests | self.read(context, broker, Side::Broker) | self.write(context, client, Side::Client))
+                let requests = self.read(context, client, Side::Client)
+                    | self.write(context, broker, Side::Broker);
+                progress(
+                    requests
+                        | self.read(context, broker, Side::Broker)
+                        | self.write(context, client, Side::Client),
+                )
             });
             tokio::select! {
                 biased;
@@ -285,7 +365,8 @@ impl Session {
         }
     }
 
-    /// Simulates a half-open connection after the broker's side is closed: discards the client's bytes and sends nothing.
+    /// Simulates a half-open connection after the broker's side is closed: discards the client's
+    /// bytes and sends nothing.
     async fn serve_half_open(&mut self, client: &mut ClientStream) {
         self.directive = Directive::Continue;
         while self.directive == Directive::Continue && !self.flow.is_finished(Side::Client) {
@@ -301,28 +382,48 @@ impl Session {
     }
 
     /// Reads what a side has sent. Returns whether anything changed.
-    fn read(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncRead + Unpin), side: Side) -> bool {
+    fn read(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut (impl AsyncRead + Unpin),
+        side: Side,
+    ) -> bool {
         if self.reload_fault_if_changed() {
             return true;
         }
         let room = self.flow.read_capacity(side).min(READ_BYTES);
         if room == 0
             || self.directive != Directive::Continue
-            || (side == Side::Client && self.connection.decoder.as_ref().is_some_and(Decoder::is_full))
+            || (side == Side::Client
+                && self
+                    .connection
+                    .decoder
+                    .as_ref()
+                    .is_some_and(Decoder::is_full))
         {
             return false;
         }
-        let read = match self.connection.decoder.as_mut().and_then(|decoder| decoder.framer(side).rest()) {
-            Some(mut rest) => poll_read_buf(Pin::new(stream), context, &mut rest).map_ok(|count| (count > 0).then(Bytes::new)),
+        let read = match self
+            .connection
+            .decoder
+            .as_mut()
+            .and_then(|decoder| decoder.framer(side).rest())
+        {
+            Some(mut rest) => poll_read_buf(Pin::new(stream), context, &mut rest)
+                .map_ok(|count| (count > 0).then(Bytes::new)),
             None => self.connection.thread.read(context, stream, room),
         };
-        let Poll::Ready(read) = read else { return false };
+        let Poll::Ready(read) = read else {
+            return false;
+        };
         let now = self.now();
         match read {
             Ok(Some(bytes)) => self.on_received(side, bytes, now),
             Ok(None) => self.finish(side, StreamEnd::Closed, now),
             // A TLS peer closed without `close_notify`.
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.finish(side, StreamEnd::Closed, now),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                self.finish(side, StreamEnd::Closed, now)
+            }
             Err(_) => self.finish(side, StreamEnd::Reset, now),
         }
         true
@@ -355,10 +456,16 @@ impl Session {
         if side == Side::Broker || self.identifier.is_finished() {
             return self.enqueue(side, bytes, now);
         }
-        let identified = self.identifier.push(&bytes, &self.connection.thread.consumers.borrow());
+        let identified = self
+            .identifier
+            .push(&bytes, &self.connection.thread.consumers.borrow());
         if let Some((bytes, group)) = identified {
             self.group = group;
-            let fault = self.connection.links.borrow().fault(self.connection.broker, self.group.as_deref());
+            let fault = self
+                .connection
+                .links
+                .borrow()
+                .fault(self.connection.broker, self.group.as_deref());
             let directive = self.flow.apply_initial(fault, now);
             if directive != Directive::Continue {
                 self.directive = directive;
@@ -371,11 +478,13 @@ impl Session {
     fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment) {
         let lane = &self.lanes[side as usize];
         let mut passing = lane.get();
-        self.flow.enqueue(side, bytes, now, &mut passing, &mut self.connection.rng);
+        self.flow
+            .enqueue(side, bytes, now, &mut passing, &mut self.connection.rng);
         lane.set(passing);
     }
 
-    /// A fault applies from the moment it is set, so call this before reading or forwarding anything.
+    /// A fault applies from the moment it is set, so call this before reading or forwarding
+    /// anything.
     fn reload_fault_if_changed(&mut self) -> bool {
         // An error means that the proxy's handle was dropped, so no more changes can come.
         let has_changed = self.connection.links.has_changed().unwrap_or(false);
@@ -388,7 +497,10 @@ impl Session {
     /// Reloads this connection's fault after the link faults changed.
     fn reload_fault(&mut self) {
         let fault = if self.identifier.is_finished() {
-            self.connection.links.borrow_and_update().fault(self.connection.broker, self.group.as_deref())
+            self.connection
+                .links
+                .borrow_and_update()
+                .fault(self.connection.broker, self.group.as_deref())
         } else {
             self.connection.fault_until_identified()
         };
@@ -401,13 +513,37 @@ impl Session {
 
     /// Selects the link whose bandwidth limit applies to this connection.
     fn choose_lanes(&mut self) {
-        let group = self.group.as_deref().filter(|group| self.connection.links.borrow().has_own(self.connection.broker, group));
+        let group = self.group.as_deref().filter(|group| {
+            self.connection
+                .links
+                .borrow()
+                .has_own(self.connection.broker, group)
+        });
         let key = (self.connection.broker, group.map(str::to_owned));
-        self.lanes = Rc::clone(self.connection.thread.lanes.borrow_mut().entry(key).or_default());
+        self.lanes = Rc::clone(
+            self.connection
+                .thread
+                .lanes
+                .borrow_mut()
+                .entry(key)
+                .or_default(),
+        );
     }
 
-    fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
-        if to == Side::Broker && self.connection.decoder.as_ref().and_then(Decoder::gate).is_some() {
+    fn write(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut (impl AsyncWrite + Unpin),
+        to: Side,
+    ) -> bool {
+        if to == Side::Broker
+            && self
+                .connection
+                .decoder
+                .as_ref()
+                .and_then(Decoder::gate)
+                .is_some()
+        {
             return false;
         }
         let now = self.now();
@@ -415,21 +551,39 @@ impl Session {
         let mut has_changed = false;
         let is_login_due = self.login.as_ref().is_some_and(|login| login.is_due(now));
         while self.directive == Directive::Continue {
-            let mut decoder = self.connection.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
+            let mut decoder = self
+                .connection
+                .decoder
+                .as_mut()
+                .filter(|_| to == Side::Client && !self.flow.is_black_hole());
             let due = match &mut decoder {
-                Some(decoder) => decoder.due(&mut self.flow, now, &mut self.connection.rng, &mut has_changed),
+                Some(decoder) => decoder.due(
+                    &mut self.flow,
+                    now,
+                    &mut self.connection.rng,
+                    &mut has_changed,
+                ),
                 None => self.flow.due(to, now),
             };
             let written = match due {
                 None => break,
-                Some(Due::Bytes(_)) if to == Side::Broker && !self.is_within_request && is_login_due => {
+                Some(Due::Bytes(_))
+                    if to == Side::Broker && !self.is_within_request && is_login_due =>
+                {
                     has_changed |= !std::mem::replace(&mut self.awaits_login, true);
                     break;
                 }
-                Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(|count| Some((count, count < bytes.len()))),
+                Some(Due::Bytes(bytes)) => stream
+                    .as_mut()
+                    .poll_write(context, bytes)
+                    .map_ok(|count| Some((count, count < bytes.len()))),
                 // Ignore the error if the peer is already gone.
-                Some(Due::StreamEnd(StreamEnd::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
-                Some(Due::StreamEnd(StreamEnd::Reset)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
+                Some(Due::StreamEnd(StreamEnd::Closed)) => {
+                    stream.as_mut().poll_shutdown(context).map(|_| Ok(None))
+                }
+                Some(Due::StreamEnd(StreamEnd::Reset)) => {
+                    Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()))
+                }
             };
             match (written, decoder) {
                 (Poll::Pending, _) => return has_changed,
@@ -460,7 +614,11 @@ impl Session {
 }
 
 fn progress(has_changed: bool) -> Poll<()> {
-    if has_changed { Poll::Ready(()) } else { Poll::Pending }
+    if has_changed {
+        Poll::Ready(())
+    } else {
+        Poll::Pending
+    }
 }
 
 /// Makes the socket send RST instead of FIN when it is dropped.

@@ -1,5 +1,5 @@
-//! Joins a connection to the protocol logic (`kafka::proxy`), on the client's side of any link fault: a request is observed when the client
-//! sends it, and a response when the client gets it.
+//! Joins a connection to the protocol logic (`kafka::proxy`), on the client's side of any link
+//! fault: a request is observed when the client sends it, and a response when the client gets it.
 
 use std::net::Ipv4Addr;
 use std::rc::Rc;
@@ -16,7 +16,9 @@ use super::listeners::Listener;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::Moment;
 use crate::ids::AccessEvent;
-use crate::kafka::proxy::{Body, CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Rules, Tap, TapContext};
+use crate::kafka::proxy::{
+    Body, CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Rules, Tap, TapContext,
+};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -43,12 +45,21 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
+    pub(super) fn new(
+        listener: Rc<Listener>,
+        source: ConnectionSource,
+        retired: CancellationToken,
+    ) -> Self {
         let requests = Framer::new(REQUEST_BYTES_MAX);
         let responses = Framer::new(FRAME_BYTES_MAX);
-        let ProxyConfig { login, security, .. } = &listener.owner.shared.config;
+        let ProxyConfig {
+            login, security, ..
+        } = &listener.owner.shared.config;
         // A client's SASL requests must not reach a broker to which the proxy has authenticated.
-        let login = login.clone().or_else(|| security.has_sasl().then(Default::default)).map(Login::new);
+        let login = login
+            .clone()
+            .or_else(|| security.has_sasl().then(Default::default))
+            .map(Login::new);
         let this = Self {
             host: listener.host.get(),
             is_silent: false,
@@ -83,7 +94,10 @@ impl Decoder {
     }
 
     pub(super) fn has_new_authority(&self) -> bool {
-        self.shared().faults.has_new_authority.load(Ordering::Relaxed)
+        self.shared()
+            .faults
+            .has_new_authority
+            .load(Ordering::Relaxed)
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -96,7 +110,10 @@ impl Decoder {
 
     /// `Some` while requests must wait.
     pub(super) fn gate(&self) -> Option<CancellationToken> {
-        self.gate.as_ref().filter(|gate| !gate.is_cancelled()).cloned()
+        self.gate
+            .as_ref()
+            .filter(|gate| !gate.is_cancelled())
+            .cloned()
     }
 
     pub(super) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
@@ -104,36 +121,70 @@ impl Decoder {
     }
 
     pub(super) fn framer(&mut self, side: Side) -> &mut Framer {
-        if side == Side::Client { &mut self.requests } else { &mut self.responses }
+        if side == Side::Client {
+            &mut self.requests
+        } else {
+            &mut self.responses
+        }
     }
 
-    /// The frames that these bytes complete and that are to be forwarded. `None`: the connection must be reset.
-    pub(super) fn frames(&mut self, side: Side, bytes: Bytes, now: Moment, rng: &mut ChaCha12Rng) -> Option<Vec<Bytes>> {
-        if !self.is_silent && self.listener.names().is_some_and(|names| names.zone.borrow().is_silent(self.source.node, self.host)) {
+    /// The frames that these bytes complete and that are to be forwarded. `None`: the connection
+    /// must be reset.
+    pub(super) fn frames(
+        &mut self,
+        side: Side,
+        bytes: Bytes,
+        now: Moment,
+        rng: &mut ChaCha12Rng,
+    ) -> Option<Vec<Bytes>> {
+        if !self.is_silent
+            && self
+                .listener
+                .names()
+                .is_some_and(|names| names.zone.borrow().is_silent(self.source.node, self.host))
+        {
             self.is_silent = true;
             self.tap.fall_silent(now);
             self.observe(ProxyEvent::Access(AccessEvent::SentToOldAddress));
         }
         let mut frames = Vec::new();
-        let sender = if side == Side::Client { "client" } else { "broker" };
-        let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| CloseReason::Violation(format!("from the {sender}: {why}")));
+        let sender = if side == Side::Client {
+            "client"
+        } else {
+            "broker"
+        };
+        let framed = self
+            .framer(side)
+            .push(bytes, &mut frames)
+            .map_err(|why| CloseReason::Violation(format!("from the {sender}: {why}")));
         self.with_tap(now, rng, |tap, context| {
             framed?;
             if side == Side::Broker {
                 Ok(frames)
             } else {
-                frames.into_iter().filter_map(|frame| tap.request(frame, context).transpose()).collect()
+                frames
+                    .into_iter()
+                    .filter_map(|frame| tap.request(frame, context).transpose())
+                    .collect()
             }
         })
     }
 
-    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has left the flow, or a delay has
-    /// begun, which needs a timer.
-    pub(super) fn due(&mut self, flow: &mut Flow, now: Moment, rng: &mut ChaCha12Rng, has_changed: &mut bool) -> Option<Due<'_>> {
+    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has
+    /// left the flow, or a delay has begun, which needs a timer.
+    pub(super) fn due(
+        &mut self,
+        flow: &mut Flow,
+        now: Moment,
+        rng: &mut ChaCha12Rng,
+        has_changed: &mut bool,
+    ) -> Option<Due<'_>> {
         if self.outgoing.is_empty() {
             let timer = self.tap.next_at(now);
             let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
-            let Some(next) = self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context)) else {
+            let Some(next) =
+                self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context))
+            else {
                 return Some(Due::StreamEnd(StreamEnd::Reset));
             };
             self.outgoing = next.unwrap_or_default();
@@ -141,7 +192,9 @@ impl Decoder {
         }
         match flow.due(Side::Client, now) {
             _ if !self.outgoing.is_empty() => Some(Due::Bytes(&self.outgoing)),
-            Some(Due::StreamEnd(end)) if self.tap.next_at(now).is_none() => Some(Due::StreamEnd(end)),
+            Some(Due::StreamEnd(end)) if self.tap.next_at(now).is_none() => {
+                Some(Due::StreamEnd(end))
+            }
             _ => None,
         }
     }
@@ -161,7 +214,9 @@ impl Decoder {
             // Not every client sends an alert.
             self.observe(ProxyEvent::Access(AccessEvent::UntrustedCertificate));
         }
-        self.observe(ProxyEvent::Closed { by_client: by == Side::Client });
+        self.observe(ProxyEvent::Closed {
+            by_client: by == Side::Client,
+        });
         if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
             self.listener.sentinel.recheck();
         }
@@ -169,7 +224,11 @@ impl Decoder {
 
     pub(super) fn observe(&self, observation: ProxyEvent<'_>) {
         if !self.is_closed && !self.is_probe() {
-            self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
+            self.shared().observer.observe(
+                self.shared().thread.clock.now(),
+                self.source,
+                observation,
+            );
         }
     }
 
@@ -183,7 +242,13 @@ impl Decoder {
         let source = self.source;
         let is_probe = self.is_probe();
         let is_observed = !self.is_closed && !is_probe;
-        let ProxyState { observer, faults, view, config, .. } = &*owner.shared;
+        let ProxyState {
+            observer,
+            faults,
+            view,
+            config,
+            ..
+        } = &*owner.shared;
         let mut listener = |node, address| owner.port_of(node, address);
         let mut observe = |observation: ProxyEvent<'_>| {
             match observation {
@@ -199,18 +264,46 @@ impl Decoder {
             if is_observed {
                 observer.observe(now, source, observation);
             }
-            if let (ProxyEvent::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
-                let request = self.gate.insert(CancellationToken::new()).clone().drop_guard();
+            if let (
+                ProxyEvent::Fired {
+                    rule,
+                    fault: Fault::Action,
+                },
+                Some(triggers),
+            ) = (observation, &config.triggers)
+            {
+                let request = self
+                    .gate
+                    .insert(CancellationToken::new())
+                    .clone()
+                    .drop_guard();
                 // The receiver ends with the load.
-                let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
+                let _ = triggers.send(Trigger {
+                    rule,
+                    instance: source.instance.unwrap_or(0),
+                    request,
+                });
             }
         };
-        let rules = if is_probe { &mut Rules::default() } else { &mut *faults.rules() };
+        let rules = if is_probe {
+            &mut Rules::default()
+        } else {
+            &mut *faults.rules()
+        };
         let view = &mut view.borrow_mut();
         let phase = &|| observer.phase(now, source);
         let outcome = work(
             &mut self.tap,
-            &mut TapContext { now, broker: source.node, view, rules, phase, rng, listener: &mut listener, observe: &mut observe },
+            &mut TapContext {
+                now,
+                broker: source.node,
+                view,
+                rules,
+                phase,
+                rng,
+                listener: &mut listener,
+                observe: &mut observe,
+            },
         );
         if let Err(CloseReason::Violation(why)) = &outcome {
             observe(ProxyEvent::Violation(why));

@@ -1,4 +1,5 @@
-//! The effect of a link fault on a connection: when bytes are forwarded, and when the connection is reset or becomes half open. No I/O.
+//! The effect of a link fault on a connection: when bytes are forwarded, and when the connection is
+//! reset or becomes half open. No I/O.
 
 use std::time::Duration;
 
@@ -47,13 +48,17 @@ pub(super) struct Flow {
 impl Flow {
     /// A new connection, opened while `fault` is active.
     pub(super) fn begin(fault: ClientFault, now: Moment) -> (Self, Directive) {
-        let mut flow = Self { fault: ClientFault::None, pipes: Default::default(), is_half_open: false };
+        let mut flow = Self {
+            fault: ClientFault::None,
+            pipes: Default::default(),
+            is_half_open: false,
+        };
         let directive = flow.apply_initial(fault, now);
         (flow, directive)
     }
 
-    /// Applies a fault that was active before the client was identified. The connection does not become half open: that fault affects only
-    /// connections that exist when it is injected.
+    /// Applies a fault that was active before the client was identified. The connection does not
+    /// become half open: that fault affects only connections that exist when it is injected.
     pub(super) fn apply_initial(&mut self, fault: ClientFault, now: Moment) -> Directive {
         match self.change(fault, now) {
             Directive::CloseBroker => {
@@ -83,7 +88,9 @@ impl Flow {
                 self.is_half_open = true;
                 Directive::CloseBroker
             }
-            ClientFault::None | ClientFault::Slow(_) | ClientFault::BlackHole => Directive::Continue,
+            ClientFault::None | ClientFault::Slow(_) | ClientFault::BlackHole => {
+                Directive::Continue
+            }
         }
     }
 
@@ -94,17 +101,31 @@ impl Flow {
 
     pub(super) fn read_capacity(&self, side: Side) -> usize {
         if self.is_half_open {
-            return if side == Side::Client && !self.is_finished(side) { DISCARD_BYTES } else { 0 };
+            return if side == Side::Client && !self.is_finished(side) {
+                DISCARD_BYTES
+            } else {
+                0
+            };
         }
         let room = self.pipes[side as usize].room();
-        self.pace().map_or(room, |pace| pace::chunk_bytes(pace, room))
+        self.pace()
+            .map_or(room, |pace| pace::chunk_bytes(pace, room))
     }
 
-    pub(super) fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment, lane: &mut Lane, rng: &mut ChaCha12Rng) {
+    pub(super) fn enqueue(
+        &mut self,
+        side: Side,
+        bytes: Bytes,
+        now: Moment,
+        lane: &mut Lane,
+        rng: &mut ChaCha12Rng,
+    ) {
         if self.is_half_open || bytes.is_empty() {
             return;
         }
-        let at = self.pace().map_or(now, |pace| lane.reserve(now, bytes.len(), pace) + pace::latency(pace, rng));
+        let at = self.pace().map_or(now, |pace| {
+            lane.reserve(now, bytes.len(), pace) + pace::latency(pace, rng)
+        });
         self.pipes[side as usize].push(at, bytes);
     }
 
@@ -161,7 +182,11 @@ mod tests {
     use super::*;
     use crate::clock::Clock;
 
-    const SLOW: ClientFault = ClientFault::Slow(Pace { delay: Duration::from_millis(50), jitter: Duration::ZERO, bytes_per_second: None });
+    const SLOW: ClientFault = ClientFault::Slow(Pace {
+        delay: Duration::from_millis(50),
+        jitter: Duration::ZERO,
+        bytes_per_second: None,
+    });
 
     /// A connection on a manual clock.
     struct Harness {
@@ -175,12 +200,30 @@ mod tests {
         fn new(fault: ClientFault) -> Self {
             let clock = Clock::manual();
             let (flow, directive) = Flow::begin(fault, clock.now());
-            assert_eq!(directive, if fault == ClientFault::Reset { Directive::Reset } else { Directive::Continue });
-            Self { clock, flow, lane: Lane::default(), rng: ChaCha12Rng::seed_from_u64(7) }
+            assert_eq!(
+                directive,
+                if fault == ClientFault::Reset {
+                    Directive::Reset
+                } else {
+                    Directive::Continue
+                }
+            );
+            Self {
+                clock,
+                flow,
+                lane: Lane::default(),
+                rng: ChaCha12Rng::seed_from_u64(7),
+            }
         }
 
         fn enqueue(&mut self, side: Side, text: &'static str) {
-            self.flow.enqueue(side, Bytes::from_static(text.as_bytes()), self.clock.now(), &mut self.lane, &mut self.rng);
+            self.flow.enqueue(
+                side,
+                Bytes::from_static(text.as_bytes()),
+                self.clock.now(),
+                &mut self.lane,
+                &mut self.rng,
+            );
         }
 
         fn change(&mut self, fault: ClientFault) -> Directive {
@@ -216,14 +259,28 @@ mod tests {
         let mut harness = Harness::new(ClientFault::None);
         harness.enqueue(Side::Client, "request");
         harness.enqueue(Side::Broker, "answer");
-        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), ("request".to_owned(), "answer".to_owned()));
-        harness.flow.finish(Side::Broker, StreamEnd::Closed, harness.clock.now());
+        assert_eq!(
+            (harness.out(Side::Broker), harness.out(Side::Client)),
+            ("request".to_owned(), "answer".to_owned())
+        );
+        harness
+            .flow
+            .finish(Side::Broker, StreamEnd::Closed, harness.clock.now());
         assert_eq!(harness.out(Side::Client), ".");
         harness.enqueue(Side::Client, "still heard");
-        assert_eq!(harness.out(Side::Broker), "still heard", "one direction may end before the other");
+        assert_eq!(
+            harness.out(Side::Broker),
+            "still heard",
+            "one direction may end before the other"
+        );
         assert!(!harness.flow.is_over());
-        harness.flow.finish(Side::Client, StreamEnd::Reset, harness.clock.now());
-        assert_eq!((harness.out(Side::Broker), harness.flow.is_over()), ("!".to_owned(), true));
+        harness
+            .flow
+            .finish(Side::Client, StreamEnd::Reset, harness.clock.now());
+        assert_eq!(
+            (harness.out(Side::Broker), harness.flow.is_over()),
+            ("!".to_owned(), true)
+        );
     }
 
     #[test]
@@ -232,8 +289,13 @@ mod tests {
         harness.enqueue(Side::Client, "a");
         harness.wait(20);
         harness.enqueue(Side::Client, "b");
-        harness.flow.finish(Side::Client, StreamEnd::Closed, harness.clock.now());
-        assert_eq!(harness.flow.next_at(harness.clock.now()), Some(harness.clock.now() + Duration::from_millis(30)));
+        harness
+            .flow
+            .finish(Side::Client, StreamEnd::Closed, harness.clock.now());
+        assert_eq!(
+            harness.flow.next_at(harness.clock.now()),
+            Some(harness.clock.now() + Duration::from_millis(30))
+        );
         harness.wait(30);
         assert_eq!(harness.out(Side::Broker), "a");
         harness.wait(20);
@@ -251,10 +313,20 @@ mod tests {
 
     #[test]
     fn a_rate_limit_is_shared_by_all_connections_of_a_link() {
-        let pace = Pace { delay: Duration::ZERO, jitter: Duration::ZERO, bytes_per_second: NonZeroU64::new(1_000) };
+        let pace = Pace {
+            delay: Duration::ZERO,
+            jitter: Duration::ZERO,
+            bytes_per_second: NonZeroU64::new(1_000),
+        };
         let mut harness = Harness::new(ClientFault::Slow(pace));
         let (mut other, _) = Flow::begin(ClientFault::Slow(pace), harness.clock.now());
-        other.enqueue(Side::Client, Bytes::from(vec![0; 100]), harness.clock.now(), &mut harness.lane, &mut harness.rng);
+        other.enqueue(
+            Side::Client,
+            Bytes::from(vec![0; 100]),
+            harness.clock.now(),
+            &mut harness.lane,
+            &mut harness.rng,
+        );
         harness.enqueue(Side::Client, "0123456789");
         harness.wait(100);
         assert_eq!(harness.out(Side::Broker), "");
@@ -268,23 +340,41 @@ mod tests {
         harness.enqueue(Side::Client, "before");
         assert_eq!(harness.change(ClientFault::BlackHole), Directive::Continue);
         harness.enqueue(Side::Client, ", within");
-        harness.flow.finish(Side::Broker, StreamEnd::Reset, harness.clock.now());
+        harness
+            .flow
+            .finish(Side::Broker, StreamEnd::Reset, harness.clock.now());
         harness.wait(10_000);
-        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), (String::new(), String::new()));
+        assert_eq!(
+            (harness.out(Side::Broker), harness.out(Side::Client)),
+            (String::new(), String::new())
+        );
         assert_eq!(harness.flow.next_at(harness.clock.now()), None);
         assert_eq!(harness.change(ClientFault::None), Directive::Continue);
-        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), ("before, within".to_owned(), "!".to_owned()));
+        assert_eq!(
+            (harness.out(Side::Broker), harness.out(Side::Client)),
+            ("before, within".to_owned(), "!".to_owned())
+        );
     }
 
     #[test]
     fn half_open_affects_only_existing_connections() {
         let mut existing = Harness::new(ClientFault::None);
-        assert_eq!(existing.change(ClientFault::HalfOpen), Directive::CloseBroker);
-        assert!(existing.flow.read_capacity(Side::Client) > 0 && existing.flow.read_capacity(Side::Broker) == 0);
+        assert_eq!(
+            existing.change(ClientFault::HalfOpen),
+            Directive::CloseBroker
+        );
+        assert!(
+            existing.flow.read_capacity(Side::Client) > 0
+                && existing.flow.read_capacity(Side::Broker) == 0
+        );
         existing.enqueue(Side::Client, "into nothing");
         assert_eq!(existing.out(Side::Broker), "");
         assert_eq!(existing.change(ClientFault::HalfOpen), Directive::Continue);
-        assert_eq!(existing.change(ClientFault::None), Directive::Reset, "the client sees the reset after the repair");
+        assert_eq!(
+            existing.change(ClientFault::None),
+            Directive::Reset,
+            "the client sees the reset after the repair"
+        );
 
         let mut new = Harness::new(ClientFault::HalfOpen);
         new.enqueue(Side::Client, "passes");
@@ -294,9 +384,17 @@ mod tests {
 
     #[test]
     fn a_reset_affects_existing_and_new_connections() {
-        assert_eq!(Harness::new(ClientFault::None).change(ClientFault::Reset), Directive::Reset);
+        assert_eq!(
+            Harness::new(ClientFault::None).change(ClientFault::Reset),
+            Directive::Reset
+        );
         let mut unnamed = Harness::new(ClientFault::None);
-        assert_eq!(unnamed.flow.apply_initial(ClientFault::Reset, unnamed.clock.now()), Directive::Reset);
+        assert_eq!(
+            unnamed
+                .flow
+                .apply_initial(ClientFault::Reset, unnamed.clock.now()),
+            Directive::Reset
+        );
         drop(Harness::new(ClientFault::Reset));
     }
 }

@@ -1,7 +1,8 @@
-//! Identifies a connection's group from the client ID in its first request header. Nothing else of the protocol is parsed.
+//! Identifies a connection's group from the client ID in its first request header. Nothing else of
+//! the protocol is parsed.
 //!
-//! Bytes are buffered until the ID is complete. That delays nothing: real clients send it in their first write, and a broker cannot act on
-//! an incomplete header.
+//! Bytes are buffered until the ID is complete. That delays nothing: real clients send it in their
+//! first write, and a broker cannot act on an incomplete header.
 
 use std::collections::BTreeSet;
 
@@ -25,11 +26,24 @@ impl ClientIdentifier {
         self.is_finished
     }
 
-    /// Adds bytes from the client. Each of the `consumers` uses its name as its client ID and is a group by itself.
-    /// Once the ID is complete, returns the buffered bytes, and the group if the ID names one.
-    pub(super) fn push(&mut self, bytes: &[u8], consumers: &BTreeSet<String>) -> Option<(Bytes, Option<String>)> {
+    /// Adds bytes from the client. Each of the `consumers` uses its name as its client ID and is a
+    /// group by itself. Once the ID is complete, returns the buffered bytes, and the group if the
+    /// ID names one.
+    pub(super) fn push(
+        &mut self,
+        bytes: &[u8],
+        consumers: &BTreeSet<String>,
+    ) -> Option<(Bytes, Option<String>)> {
         self.first.extend_from_slice(bytes);
-        let group = client_id(&self.first)?.and_then(|id| if consumers.contains(id) { Some(id) } else { group_of(id) }).map(str::to_owned);
+        let group = client_id(&self.first)?
+            .and_then(|id| {
+                if consumers.contains(id) {
+                    Some(id)
+                } else {
+                    group_of(id)
+                }
+            })
+            .map(str::to_owned);
         Some((self.finish(), group))
     }
 
@@ -40,10 +54,13 @@ impl ClientIdentifier {
     }
 }
 
-/// The client ID in a request's first bytes. `None`: more bytes are needed. `Some(None)`: there is no usable ID.
+/// The client ID in a request's first bytes. `None`: more bytes are needed. `Some(None)`: there is
+/// no usable ID.
 fn client_id(bytes: &[u8]) -> Option<Option<&str>> {
     let length = bytes.get(BEFORE_ID..BEFORE_ID + 2)?;
-    let Ok(length) = usize::try_from(i16::from_be_bytes([length[0], length[1]])) else { return Some(None) };
+    let Ok(length) = usize::try_from(i16::from_be_bytes([length[0], length[1]])) else {
+        return Some(None);
+    };
     if length > ID_BYTES_MAX {
         return Some(None);
     }
@@ -54,7 +71,8 @@ fn client_id(bytes: &[u8]) -> Option<Option<&str>> {
 /// The group of a client id: clients are called `GROUP-0`, `GROUP-1` and so on.
 fn group_of(client_id: &str) -> Option<&str> {
     let (group, member) = client_id.rsplit_once('-')?;
-    let is_member = !member.is_empty() && (member == PROBE_SUFFIX || member.bytes().all(|byte| byte.is_ascii_digit()));
+    let is_member = !member.is_empty()
+        && (member == PROBE_SUFFIX || member.bytes().all(|byte| byte.is_ascii_digit()));
     is_member.then_some(group)
 }
 
@@ -64,8 +82,16 @@ mod tests {
 
     /// The start of an ApiVersions v3 request with this client ID.
     fn request(id: Option<&str>) -> Vec<u8> {
-        let length = id.map_or(-1, |id| i16::try_from(id.len()).unwrap()).to_be_bytes();
-        [&[0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1][..], &length, id.unwrap_or_default().as_bytes(), b"and the rest"].concat()
+        let length = id
+            .map_or(-1, |id| i16::try_from(id.len()).unwrap())
+            .to_be_bytes();
+        [
+            &[0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1][..],
+            &length,
+            id.unwrap_or_default().as_bytes(),
+            b"and the rest",
+        ]
+        .concat()
     }
 
     fn identify(bytes: &[u8]) -> Option<(Bytes, Option<String>)> {
@@ -85,7 +111,11 @@ mod tests {
             (None, None),
         ];
         for (id, group) in rows {
-            assert_eq!(identify(&request(id)), Some((request(id).into(), group.map(str::to_owned))), "{id:?}");
+            assert_eq!(
+                identify(&request(id)),
+                Some((request(id).into(), group.map(str::to_owned))),
+                "{id:?}"
+            );
         }
     }
 
@@ -98,9 +128,15 @@ mod tests {
             let first = identifier.push(&bytes[..cut], &BTreeSet::new());
             if cut < needed {
                 assert_eq!(first, None, "cut at {cut}");
-                assert_eq!(identifier.push(&bytes[cut..], &BTreeSet::new()), Some((bytes.clone().into(), Some("steady".to_owned()))));
+                assert_eq!(
+                    identifier.push(&bytes[cut..], &BTreeSet::new()),
+                    Some((bytes.clone().into(), Some("steady".to_owned())))
+                );
             } else {
-                assert_eq!(first, Some((bytes[..cut].to_vec().into(), Some("steady".to_owned()))));
+                assert_eq!(
+                    first,
+                    Some((bytes[..cut].to_vec().into(), Some("steady".to_owned())))
+                );
             }
             assert!(identifier.is_finished());
         }

@@ -1,4 +1,5 @@
-//! The password and the certificates that a proxy gives its clients, and the files in which an application finds the current ones.
+//! The password and the certificates that a proxy gives its clients, and the files in which an
+//! application finds the current ones.
 
 use std::io;
 use std::path::PathBuf;
@@ -32,10 +33,24 @@ struct Issued {
 }
 
 impl Issuer {
-    pub(crate) fn new(mut hosts: Vec<String>, directory: Option<PathBuf>, password: Option<Secret>) -> io::Result<Self> {
+    pub(crate) fn new(
+        mut hosts: Vec<String>,
+        directory: Option<PathBuf>,
+        password: Option<Secret>,
+    ) -> io::Result<Self> {
         hosts.push(format!("*.{DOMAIN}"));
-        let password_stem = Secret::generated().map_err(|error| io::Error::other(error.to_string()))?;
-        Ok(Self { hosts, directory, password_stem, issued: Issued { passwords: Vec::from_iter(password), ..Issued::default() }.into() })
+        let password_stem =
+            Secret::generated().map_err(|error| io::Error::other(error.to_string()))?;
+        Ok(Self {
+            hosts,
+            directory,
+            password_stem,
+            issued: Issued {
+                passwords: Vec::from_iter(password),
+                ..Issued::default()
+            }
+            .into(),
+        })
     }
 
     fn issued(&self) -> MutexGuard<'_, Issued> {
@@ -48,24 +63,36 @@ impl Issuer {
 
     /// Generates the next password. `accept` gets it before any client can.
     pub(super) fn new_password(&self, accept: impl FnOnce(&str)) -> io::Result<Secret> {
-        let password = Secret::new(format!("{}{}", self.password_stem.expose(), self.issued().passwords.len()));
+        let password = Secret::new(format!(
+            "{}{}",
+            self.password_stem.expose(),
+            self.issued().passwords.len()
+        ));
         accept(password.expose());
         self.issued().passwords.push(password.clone());
         self.write_password().map(|()| password)
     }
 
     pub(crate) fn write_password(&self) -> io::Result<()> {
-        self.password().map_or(Ok(()), |password| self.write(PASSWORD_FILE, password.expose().as_bytes()))
+        self.password().map_or(Ok(()), |password| {
+            self.write(PASSWORD_FILE, password.expose().as_bytes())
+        })
     }
 
     /// All its CAs so far, as PEM.
     pub(crate) fn authorities(&self) -> String {
-        self.issued().authorities.iter().map(Authority::pem).collect()
+        self.issued()
+            .authorities
+            .iter()
+            .map(Authority::pem)
+            .collect()
     }
 
     /// Adds a CA to the truststores. It signs the certificates from now on.
     pub(crate) fn new_authority(&self) -> io::Result<()> {
-        self.issued().authorities.push(Authority::new().map_err(io::Error::other)?);
+        self.issued()
+            .authorities
+            .push(Authority::new().map_err(io::Error::other)?);
         let stores = Truststores::with(&self.authorities()).map_err(io::Error::other)?;
         self.write(CA_FILE, stores.pem.as_bytes())?;
         self.write(TRUSTSTORE_FILE, &stores.jks)
@@ -73,14 +100,21 @@ impl Issuer {
 
     pub(crate) fn new_certificate(&self) -> io::Result<ServerTls> {
         let issued = self.issued();
-        let authority = issued.authorities.last().ok_or_else(|| io::Error::other("the proxy has no CA"))?;
-        let certificate = authority.node(&self.hosts, None).map_err(io::Error::other)?;
+        let authority = issued
+            .authorities
+            .last()
+            .ok_or_else(|| io::Error::other("the proxy has no CA"))?;
+        let certificate = authority
+            .node(&self.hosts, None)
+            .map_err(io::Error::other)?;
         ServerTls::of_pem(&(certificate.chain + certificate.key.expose())).map_err(io::Error::other)
     }
 
     /// A reader gets the former file or the new one. A container can run as any user.
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        let Some(directory) = &self.directory else { return Ok(()) };
+        let Some(directory) = &self.directory else {
+            return Ok(());
+        };
         files::replace(&directory.join(name), content, WriteMode::Public)
     }
 }

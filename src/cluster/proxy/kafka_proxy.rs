@@ -23,7 +23,10 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
-use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, NamespaceSpec, ProxyEvent, ProxyHost, ProxyOwner, ProxyView, Rule, Rules};
+use crate::kafka::proxy::{
+    ConnectionSource, Fault, LoginPolicy, NamespaceSpec, ProxyEvent, ProxyHost, ProxyOwner,
+    ProxyView, Rule, Rules,
+};
 use crate::model::ClientLinks;
 use crate::ordering::CollectTree;
 
@@ -75,7 +78,8 @@ pub(crate) struct ProxyConfig {
     pub(crate) names: Option<Arc<NameServer>>,
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
     pub(crate) seed: u64,
-    /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
+    /// It listens on the gateway of this network, and serves only its containers. `None`: on
+    /// loopback.
     pub(crate) subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
@@ -91,30 +95,48 @@ pub(crate) struct ProxyConfig {
 
 impl ProxyConfig {
     pub(crate) fn host(&self) -> Ipv4Addr {
-        self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
+        self.subnet
+            .map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
     }
 
     /// Where a broker's listeners are now.
     pub(super) fn address_of(&self, broker: BrokerId) -> Ipv4Addr {
-        self.names.as_ref().map_or(self.host(), |names| names.zone.borrow().address_of(broker))
+        self.names
+            .as_ref()
+            .map_or(self.host(), |names| names.zone.borrow().address_of(broker))
     }
 
     fn advertised(&self) -> ProxyHost {
-        if self.names.is_some() { ProxyHost::Names } else { ProxyHost::Address(self.host()) }
+        if self.names.is_some() {
+            ProxyHost::Names
+        } else {
+            ProxyHost::Address(self.host())
+        }
     }
 
     pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
-        let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
+        let listeners = || {
+            cluster
+                .nodes()
+                .iter()
+                .filter_map(|node| Some((node, node.client_listener.clone()?)))
+        };
         Self {
             group: group.to_owned(),
-            bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
-            // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
+            bootstrap: listeners()
+                .filter(|(node, _)| !node.joins_later)
+                .map(|(node, listener)| (node.id, listener))
+                .collect(),
+            // These advertise the cluster's proxy. This proxy bypasses it and applies its faults
+            // itself.
             direct: listeners()
                 .filter(|(node, _)| node.proxy_listener.is_some())
                 .map(|(node, listener)| (node.id, listener))
                 .collect_tree(),
             security: cluster.access().clients.split().0,
-            links: cluster.link_proxy().map(|proxy: &LinkProxy| proxy.links.subscribe()),
+            links: cluster
+                .link_proxy()
+                .map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,
             ..Self::default()
         }
@@ -129,8 +151,9 @@ impl Observer for Unobserved {
 }
 
 impl LinkProxy {
-    /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
-    /// proxy gets a temporary `KafkaProxy` like the group's own, which ends when it is dropped.
+    /// The address and security settings that reach a broker under a group's link faults. A broker
+    /// that does not advertise the cluster's proxy gets a temporary `KafkaProxy` like the group's
+    /// own, which ends when it is dropped.
     pub(crate) fn route_to(
         cluster: &dyn Cluster,
         node: &Node,
@@ -138,13 +161,19 @@ impl LinkProxy {
         clock: &Clock,
     ) -> io::Result<(HostPort, Security, Option<KafkaProxy>)> {
         let security = cluster.access().clients;
-        if let Some(listener) = cluster.link_proxy().and_then(|proxy| proxy.listener(node.id)) {
+        if let Some(listener) = cluster
+            .link_proxy()
+            .and_then(|proxy| proxy.listener(node.id))
+        {
             return Ok((listener, security, None));
         }
         let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);
         config.bootstrap.retain(|(id, _)| *id == node.id);
         let proxy = KafkaProxy::start(config, Arc::new(Unobserved), clock)?;
-        let listener = proxy.bootstrap(None)?.pop().ok_or_else(|| io::Error::other("it is not a broker"))?;
+        let listener = proxy
+            .bootstrap(None)?
+            .pop()
+            .ok_or_else(|| io::Error::other("it is not a broker"))?;
         Ok((listener, security.split().1, Some(proxy)))
     }
 }
@@ -165,7 +194,10 @@ pub(super) struct ProxyFaults {
 
 impl ProxyFaults {
     pub(super) fn count(&self, event: AccessEvent) {
-        if matches!(event, AccessEvent::LookupFailed | AccessEvent::DeadAddressFirst | AccessEvent::LoginFailed) {
+        if matches!(
+            event,
+            AccessEvent::LookupFailed | AccessEvent::DeadAddressFirst | AccessEvent::LoginFailed
+        ) {
             self.access_hits.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -209,14 +241,24 @@ pub(crate) struct KafkaProxy {
 }
 
 impl KafkaProxy {
-    pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn start(
+        config: ProxyConfig,
+        observer: Arc<dyn Observer>,
+        clock: &Clock,
+    ) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
+        let faults = Arc::new(ProxyFaults {
+            rules: Mutex::new(Rules::new(&config.rules)),
+            ..ProxyFaults::default()
+        });
         let refused = Arc::<AtomicU64>::default();
         let end = CancellationToken::new();
         let mut proxy = Self {
             // The receiver of the triggers ends with the proxy's thread.
-            config: ProxyConfig { triggers: None, ..config.clone() },
+            config: ProxyConfig {
+                triggers: None,
+                ..config.clone()
+            },
             observer: Arc::clone(&observer),
             clock: clock.clone(),
             bootstrap: Mutex::default(),
@@ -227,19 +269,44 @@ impl KafkaProxy {
             thread: None,
         };
         let clock = clock.clone();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
         let work = move || {
             // Connections end when the sender of their link faults does.
             let (_sender, no_faults) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(no_faults);
-            let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let view =
-                RefCell::new(ProxyView::new(config.advertised(), config.namespace.clone(), config.owner.clone(), config.follows_rules));
-            let shared =
-                ProxyState { config, links, observer, faults, thread, view, connections: Cell::default(), sentinels: RefCell::default() };
-            LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
+            let thread = Rc::new(ThreadState::new(
+                clock,
+                refused,
+                watch::channel(BTreeSet::new()).1,
+            ));
+            let view = RefCell::new(ProxyView::new(
+                config.advertised(),
+                config.namespace.clone(),
+                config.owner.clone(),
+                config.follows_rules,
+            ));
+            let shared = ProxyState {
+                config,
+                links,
+                observer,
+                faults,
+                thread,
+                view,
+                connections: Cell::default(),
+                sentinels: RefCell::default(),
+            };
+            LocalSet::new().block_on(
+                &runtime,
+                end.run_until_cancelled(handle_commands(Rc::new(shared), received)),
+            );
         };
-        proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
+        proxy.thread = Some(
+            std::thread::Builder::new()
+                .name("chaos-proxy".to_owned())
+                .spawn(work)?,
+        );
         Ok(proxy)
     }
 
@@ -251,27 +318,39 @@ impl KafkaProxy {
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
     pub(crate) fn check_port(port: u16) -> io::Result<()> {
         listen(Ipv4Addr::LOCALHOST, port)?;
-        let in_use =
-            std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
+        let in_use = std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port))
+            .err()
+            .filter(|error| error.kind() == io::ErrorKind::AddrInUse);
         in_use.map_or(Ok(()), Err)
     }
 
-    /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
+    /// The bootstrap servers of an instance. They listen from the first call on, and are never
+    /// advertised.
     pub(crate) fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
         let mut known = self.bootstrap.lock();
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
         }
         let config = &self.config;
-        let mut fixed_port = if instance == PROBE_INSTANCE { None } else { config.port };
+        let mut fixed_port = if instance == PROBE_INSTANCE {
+            None
+        } else {
+            config.port
+        };
         let mut sockets = Vec::new();
         let mut servers = Vec::new();
         for (broker, _) in &config.bootstrap {
             let (socket, host) = match fixed_port.take() {
-                Some(port) => (listen(config.host(), port)?, ProxyHost::Address(config.host())),
+                Some(port) => (
+                    listen(config.host(), port)?,
+                    ProxyHost::Address(config.host()),
+                ),
                 None => (listen(config.address_of(*broker), 0)?, config.advertised()),
             };
-            servers.push(HostPort::new(&host.of(*broker), socket.local_addr()?.port()));
+            servers.push(HostPort::new(
+                &host.of(*broker),
+                socket.local_addr()?.port(),
+            ));
             sockets.push(socket);
         }
         self.send(Command::Open(instance, sockets))?;
@@ -283,20 +362,27 @@ impl KafkaProxy {
         self.config.names.as_ref().map(|names| names.address)
     }
 
-    /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
+    /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was
+    /// applied.
     pub(crate) fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
         if rule.is_some_and(|rule| rule.fault == Fault::NewAddresses) {
             return self.send(Command::NewAddresses).map(|()| None);
         }
         let fired = self.faults.rules().replace_step_rule(rule);
         let hits = self.faults.hits.swap(0, Ordering::Relaxed);
-        // A rule can fire on a response that it does not change, and the plan's rules have hits of their own.
+        // A rule can fire on a response that it does not change, and the plan's rules have hits of
+        // their own.
         Ok(fired.map(|fired| fired.min(hits)))
     }
 
     /// Whether no protocol fault or link fault is active.
     pub(crate) fn is_undisturbed(&self) -> bool {
-        !self.faults.rules().has_step_rule() && self.config.links.as_ref().is_none_or(|links| links.borrow().is_whole())
+        !self.faults.rules().has_step_rule()
+            && self
+                .config
+                .links
+                .as_ref()
+                .is_none_or(|links| links.borrow().is_whole())
     }
 
     /// Whether a client can try to connect without the proxy seeing it.
@@ -315,7 +401,9 @@ impl KafkaProxy {
     }
 
     fn send(&self, command: Command) -> io::Result<()> {
-        self.commands.try_send(command).map_err(|_| io::Error::other("the proxy's thread does not respond"))
+        self.commands
+            .try_send(command)
+            .map_err(|_| io::Error::other("the proxy's thread does not respond"))
     }
 }
 
@@ -334,7 +422,9 @@ async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Co
     let mut all = Vec::new();
     while let Some(command) = commands.recv().await {
         match command {
-            Command::Open(instance, sockets) => all.push(Listeners::open(Rc::clone(&shared), instance, sockets)),
+            Command::Open(instance, sockets) => {
+                all.push(Listeners::open(Rc::clone(&shared), instance, sockets))
+            }
             Command::NewAddresses => {
                 for listeners in &all {
                     listeners.retire();

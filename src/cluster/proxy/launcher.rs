@@ -1,7 +1,8 @@
 //! Starts the processes of an application so that they cannot connect to certain TCP ports.
 //!
-//! Landlock restricts a thread and every process that descends from it, so one restricted thread starts them all. They then share one
-//! Landlock domain, without which `nsenter` could not enter the mount namespace of a [`super::PrivateResolver`].
+//! Landlock restricts a thread and every process that descends from it, so one restricted thread
+//! starts them all. They then share one Landlock domain, without which `nsenter` could not enter
+//! the mount namespace of a [`super::PrivateResolver`].
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,7 +21,8 @@ pub(crate) struct Launcher {
 }
 
 impl Launcher {
-    /// Whether [`Self::blocking`] can work here. It needs Linux 6.7 or later, with Landlock enabled.
+    /// Whether [`Self::blocking`] can work here. It needs Linux 6.7 or later, with Landlock
+    /// enabled.
     pub(crate) fn can_block() -> bool {
         landlock::is_available()
     }
@@ -28,22 +30,30 @@ impl Launcher {
     pub(crate) async fn blocking(ports: BTreeSet<u16>) -> io::Result<Self> {
         let (requests, received) = mpsc::channel::<Request>();
         let (report, restricted) = oneshot::channel();
-        std::thread::Builder::new().name("chaos-launcher".to_owned()).spawn(move || {
-            let _ = report.send(landlock::block(&ports));
-            for (mut command, runtime, reply) in received {
-                let _entered = runtime.enter();
-                // A caller that was cancelled no longer listens.
-                let _ = reply.send(command.spawn());
-            }
-        })?;
+        std::thread::Builder::new()
+            .name("chaos-launcher".to_owned())
+            .spawn(move || {
+                let _ = report.send(landlock::block(&ports));
+                for (mut command, runtime, reply) in received {
+                    let _entered = runtime.enter();
+                    // A caller that was cancelled no longer listens.
+                    let _ = reply.send(command.spawn());
+                }
+            })?;
         restricted.await.map_err(io::Error::other)??;
-        Ok(Self { restricted_thread: Some(requests) })
+        Ok(Self {
+            restricted_thread: Some(requests),
+        })
     }
 
     pub(crate) async fn spawn(&self, mut command: Command) -> io::Result<Child> {
-        let Some(thread) = &self.restricted_thread else { return command.spawn() };
+        let Some(thread) = &self.restricted_thread else {
+            return command.spawn();
+        };
         let (reply, spawned) = oneshot::channel();
-        thread.send((command, Handle::current(), reply)).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        thread
+            .send((command, Handle::current(), reply))
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
         spawned.await.map_err(io::Error::other)?
     }
 }
@@ -53,21 +63,30 @@ mod landlock {
     use std::collections::BTreeSet;
     use std::io;
 
-    use landlock::{AccessNet, CompatLevel, Compatible, NetPort, Ruleset, RulesetAttr, RulesetCreated, RulesetCreatedAttr, RulesetError};
+    use landlock::{
+        AccessNet, CompatLevel, Compatible, NetPort, Ruleset, RulesetAttr, RulesetCreated,
+        RulesetCreatedAttr, RulesetError,
+    };
 
     fn ruleset() -> Result<RulesetCreated, RulesetError> {
-        Ruleset::default().set_compatibility(CompatLevel::HardRequirement).handle_access(AccessNet::ConnectTcp)?.create()
+        Ruleset::default()
+            .set_compatibility(CompatLevel::HardRequirement)
+            .handle_access(AccessNet::ConnectTcp)?
+            .create()
     }
 
     pub(super) fn is_available() -> bool {
         ruleset().is_ok()
     }
 
-    /// Restricts the calling thread. Landlock has only rules that allow, so every other port gets one.
+    /// Restricts the calling thread. Landlock has only rules that allow, so every other port gets
+    /// one.
     pub(super) fn block(ports: &BTreeSet<u16>) -> io::Result<()> {
         let mut ruleset = ruleset().map_err(io::Error::other)?;
         for port in (0..=u16::MAX).filter(|port| !ports.contains(port)) {
-            ruleset = ruleset.add_rule(NetPort::new(port, AccessNet::ConnectTcp)).map_err(io::Error::other)?;
+            ruleset = ruleset
+                .add_rule(NetPort::new(port, AccessNet::ConnectTcp))
+                .map_err(io::Error::other)?;
         }
         ruleset.restrict_self().map_err(io::Error::other)?;
         Ok(())
@@ -94,14 +113,28 @@ mod tests {
 
     async fn connects(launcher: &Launcher, port: u16) -> bool {
         let mut command = Command::new("bash");
-        command.args(["-c", &format!("bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'")]).stderr(Stdio::null());
-        launcher.spawn(command).await.unwrap().wait().await.unwrap().success()
+        command
+            .args([
+                "-c",
+                &format!("bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'"),
+            ])
+            .stderr(Stdio::null());
+        launcher
+            .spawn(command)
+            .await
+            .unwrap()
+            .wait()
+            .await
+            .unwrap()
+            .success()
     }
 
     #[tokio::test]
     async fn only_its_descendants_are_kept_from_only_the_blocked_port() {
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [blocked, other] = listeners.each_ref().map(|listener| listener.local_addr().unwrap().port());
+        let [blocked, other] = listeners
+            .each_ref()
+            .map(|listener| listener.local_addr().unwrap().port());
         let launcher = Launcher::blocking([blocked].into()).await;
         assert_eq!(launcher.is_ok(), Launcher::can_block());
         if let Ok(launcher) = launcher {

@@ -1,6 +1,8 @@
-//! The listeners of one instance: one for each bootstrap server, and one for each broker address that a response names.
+//! The listeners of one instance: one for each bootstrap server, and one for each broker address
+//! that a response names.
 //!
-//! While a broker refuses connections, so does its listener. When its name moves, the listener keeps its port at the new address.
+//! While a broker refuses connections, so does its listener. When its name moves, the listener
+//! keeps its port at the new address.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -22,7 +24,9 @@ use super::connection::Connection;
 use super::decoder::Decoder;
 use super::kafka_proxy::ProxyState;
 use super::sentinel::Sentinel;
-use super::{BACKLOG, DeadAddress, LookupFault, NameServer, RETRY_BACKOFF, bind, listen, silent_port};
+use super::{
+    BACKLOG, DeadAddress, LookupFault, NameServer, RETRY_BACKOFF, bind, listen, silent_port,
+};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::proxy::ConnectionSource;
 
@@ -50,8 +54,17 @@ pub(super) struct Listener {
 }
 
 impl Listeners {
-    pub(super) fn open(shared: Rc<ProxyState>, instance: Option<u32>, sockets: Vec<std::net::TcpListener>) -> Rc<Self> {
-        let this = Rc::new(Self { shared, instance, advertised: RefCell::default(), retired: RefCell::default() });
+    pub(super) fn open(
+        shared: Rc<ProxyState>,
+        instance: Option<u32>,
+        sockets: Vec<std::net::TcpListener>,
+    ) -> Rc<Self> {
+        let this = Rc::new(Self {
+            shared,
+            instance,
+            advertised: RefCell::default(),
+            retired: RefCell::default(),
+        });
         for ((node, target), socket) in this.shared.config.bootstrap.iter().zip(sockets) {
             // The handle has already read this socket's address, so this cannot fail.
             let _ = this.serve(*node, target.clone(), socket, true);
@@ -66,31 +79,72 @@ impl Listeners {
             return Ok(*port);
         }
         if advertised.len() >= ADVERTISED_MAX {
-            return Err(io::Error::other(format!("the cluster has named more than {ADVERTISED_MAX} addresses")));
+            return Err(io::Error::other(format!(
+                "the cluster has named more than {ADVERTISED_MAX} addresses"
+            )));
         }
-        let socket = listen(self.shared.config.address_of(node), 0).inspect_err(|error| self.shared.thread.count_fd_error(error))?;
-        let port = self.serve(node, self.shared.config.direct.get(&node).unwrap_or(&key.1).clone(), socket, false)?;
+        let socket = listen(self.shared.config.address_of(node), 0)
+            .inspect_err(|error| self.shared.thread.count_fd_error(error))?;
+        let port = self.serve(
+            node,
+            self.shared
+                .config
+                .direct
+                .get(&node)
+                .unwrap_or(&key.1)
+                .clone(),
+            socket,
+            false,
+        )?;
         advertised.insert(key, port);
         Ok(port)
     }
 
-    /// Every broker gets a new address, as if all had been replaced. Only the bootstrap servers stay.
+    /// Every broker gets a new address, as if all had been replaced. Only the bootstrap servers
+    /// stay.
     pub(super) fn retire(&self) {
         self.advertised.take();
         self.retired.take().cancel();
     }
 
-    fn serve(self: &Rc<Self>, node: BrokerId, target: HostPort, socket: std::net::TcpListener, is_bootstrap: bool) -> io::Result<u16> {
-        let SocketAddr::V4(address) = socket.local_addr()? else { return Err(io::ErrorKind::Unsupported.into()) };
+    fn serve(
+        self: &Rc<Self>,
+        node: BrokerId,
+        target: HostPort,
+        socket: std::net::TcpListener,
+        is_bootstrap: bool,
+    ) -> io::Result<u16> {
+        let SocketAddr::V4(address) = socket.local_addr()? else {
+            return Err(io::ErrorKind::Unsupported.into());
+        };
         let host = Cell::new(*address.ip());
         let port = address.port();
-        let sentinel =
-            Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
-        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, host, port, is_bootstrap, sentinel });
-        let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
+        let sentinel = Rc::clone(
+            self.shared
+                .sentinels
+                .borrow_mut()
+                .entry(target.clone())
+                .or_insert_with(|| Sentinel::spawn(target.clone())),
+        );
+        let listener = Rc::new(Listener {
+            owner: Rc::clone(self),
+            node,
+            target,
+            host,
+            port,
+            is_bootstrap,
+            sentinel,
+        });
+        let retired = if is_bootstrap {
+            CancellationToken::new()
+        } else {
+            self.retired.borrow().clone()
+        };
         let faults = Arc::clone(&self.shared.faults);
         spawn_local(async move {
-            retired.run_until_cancelled(listener.follow_name(socket)).await;
+            retired
+                .run_until_cancelled(listener.follow_name(socket))
+                .await;
             faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
             // Clients keep trying the old port, so nothing else may get it.
             let _held = bind(listener.host.get(), port);
@@ -104,11 +158,17 @@ impl Listener {
     /// `None`: clients know it by its address.
     pub(super) fn names(&self) -> Option<&NameServer> {
         let config = &self.owner.shared.config;
-        if self.host.get() == config.host() { None } else { config.names.as_deref() }
+        if self.host.get() == config.host() {
+            None
+        } else {
+            config.names.as_deref()
+        }
     }
 
     async fn follow_name(self: &Rc<Self>, socket: std::net::TcpListener) {
-        let Some(names) = self.names() else { return self.accept_loop(Ok(socket)).await };
+        let Some(names) = self.names() else {
+            return self.accept_loop(Ok(socket)).await;
+        };
         let follow = async {
             let mut socket = Ok(socket);
             let mut silent = Vec::new();
@@ -119,7 +179,11 @@ impl Listener {
                     () = names.until(|zone| zone.address_of(self.node) != old) => {}
                     () = self.accept_loop(socket) => {}
                 }
-                self.owner.shared.faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
+                self.owner
+                    .shared
+                    .faults
+                    .closed_listeners
+                    .fetch_add(1, Ordering::Relaxed);
                 let zone = names.zone.borrow();
                 if zone.is_silent(self.node, old) {
                     silent.push(silent_port(old, self.port));
@@ -133,7 +197,12 @@ impl Listener {
             loop {
                 names.until(|zone| zone.fault_of(self.node) == silent).await;
                 let _held = silent_port(names.zone.borrow().dead, self.port);
-                names.until(|zone| zone.fault_of(self.node).is_some_and(|fault| Some(fault) != silent)).await;
+                names
+                    .until(|zone| {
+                        zone.fault_of(self.node)
+                            .is_some_and(|fault| Some(fault) != silent)
+                    })
+                    .await;
             }
         };
         tokio::select! { () = follow => {}, () = silence_dead_address => {} }
@@ -146,9 +215,17 @@ impl Listener {
         let mut disconnects = self.owner.shared.faults.disconnects.subscribe();
         let earlier = disconnects.borrow().len();
         async move {
-            let closed = disconnects.wait_for(|all| all[earlier..].iter().any(|of| of.as_ref().is_none_or(|of| of.contains(&node))));
-            let Some(names) = self.names() else { return drop(closed.await) };
-            tokio::select! { _ = closed => {}, () = names.until(|zone| zone.address_of(node) != host) => {} }
+            let closed = disconnects.wait_for(|all| {
+                all[earlier..]
+                    .iter()
+                    .any(|of| of.as_ref().is_none_or(|of| of.contains(&node)))
+            });
+            let Some(names) = self.names() else {
+                return drop(closed.await);
+            };
+            tokio::select! {
+                _ = closed => {}, () = names.until(|zone| zone.address_of(node) != host) => {}
+            }
             // Nothing comes from a silent address, not even a reset.
             names.until(|zone| !zone.is_silent(node, host)).await;
         }
@@ -168,7 +245,11 @@ impl Listener {
             sleep(RETRY_BACKOFF).await;
             self.sentinel.until_refusing(false).await;
             closed.fetch_sub(1, Ordering::Relaxed);
-            listening = held.and_then(|socket| socket.listen(BACKLOG).and_then(|()| TcpListener::from_std(socket.into())));
+            listening = held.and_then(|socket| {
+                socket
+                    .listen(BACKLOG)
+                    .and_then(|()| TcpListener::from_std(socket.into()))
+            });
         }
     }
 
@@ -178,7 +259,9 @@ impl Listener {
             loop {
                 match listener.accept().await {
                     Ok((_, peer)) if subnet.is_some_and(|subnet| !subnet.admits(peer.ip())) => {}
-                    Ok((client, _)) => self.serve(client, std::mem::replace(accepted, *accepted + 1)),
+                    Ok((client, _)) => {
+                        self.serve(client, std::mem::replace(accepted, *accepted + 1))
+                    }
                     Err(error) => {
                         self.owner.shared.thread.count_fd_error(&error);
                         sleep(RETRY_BACKOFF).await;
@@ -190,18 +273,37 @@ impl Listener {
     }
 
     fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {
-        let Listeners { shared, instance, retired, .. } = &*self.owner;
+        let Listeners {
+            shared,
+            instance,
+            retired,
+            ..
+        } = &*self.owner;
         let node = self.node;
         // Each connection has its own random stream, independent of the others.
         let mut rng = ChaCha12Rng::seed_from_u64(shared.config.seed);
-        let listener = u64::from(instance.unwrap_or(0)) << 17 | u64::from(node.0 as u16) << 1 | u64::from(self.is_bootstrap);
+        let listener = u64::from(instance.unwrap_or(0)) << 17
+            | u64::from(node.0 as u16) << 1
+            | u64::from(self.is_bootstrap);
         rng.set_stream(listener << 32 | number);
         let connection = shared.connections.replace(shared.connections.get() + 1);
-        let source = ConnectionSource { instance: *instance, connection, node, is_bootstrap: self.is_bootstrap };
+        let source = ConnectionSource {
+            instance: *instance,
+            connection,
+            node,
+            is_bootstrap: self.is_bootstrap,
+        };
         let decoder = Decoder::new(Rc::clone(self), source, retired.borrow().clone());
         let target = self.target.clone();
         let links = shared.links.clone();
-        let connection = Connection { broker: node, target, links, thread: Rc::clone(&shared.thread), rng, decoder: Some(decoder) };
+        let connection = Connection {
+            broker: node,
+            target,
+            links,
+            thread: Rc::clone(&shared.thread),
+            rng,
+            decoder: Some(decoder),
+        };
         let disconnected = Rc::clone(self).until_disconnected();
         let served = async {
             tokio::select! { biased; () = disconnected => {}, () = connection.serve(client) => {} }

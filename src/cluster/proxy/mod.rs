@@ -1,4 +1,5 @@
-//! A TCP proxy between clients and brokers that injects link faults, for all clients or for one group.
+//! A TCP proxy between clients and brokers that injects link faults, for all clients or for one
+//! group.
 //!
 //! ```text
 //! client -> listener (one per broker, which advertises it) -> connection -> the broker's own listener
@@ -6,11 +7,13 @@
 //!             identify (client group)   links (active fault)   flow = pipe + pace (queueing and delays; no I/O)
 //! ```
 //!
-//! It runs on its own thread, so that it and the load workers do not slow each other down. Without a fault it forwards immediately. It
-//! exists only if the plan needs it ([`LinkNeeds::clients`](crate::model::LinkNeeds::clients)); probes and admin requests bypass it. Links
-//! between nodes are in `docker::links`.
+//! It runs on its own thread, so that it and the load workers do not slow each other down. Without
+//! a fault it forwards immediately. It exists only if the plan needs it
+//! ([`LinkNeeds::clients`](crate::model::LinkNeeds::clients)); probes and admin requests bypass it.
+//! Links between nodes are in `docker::links`.
 //!
-//! A `KafkaProxy` does the same for one application and also decodes the protocol: it has its own `listeners`, and a `decoder` per connection.
+//! A `KafkaProxy` does the same for one application and also decodes the protocol: it has its own
+//! `listeners`, and a `decoder` per connection.
 
 mod access;
 #[cfg(test)]
@@ -112,10 +115,21 @@ impl LinkProxy {
     }
 
     /// With a subnet, it listens on that network's gateway, and serves only its containers.
-    pub(super) fn start_in(subnet: Option<AppSubnet>, legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
+    pub(super) fn start_in(
+        subnet: Option<AppSubnet>,
+        legs: &[ProxiedBroker],
+        clock: &Clock,
+        seed: u64,
+    ) -> io::Result<Self> {
         let (mut proxy, work) = Self::split(subnet, legs, clock, seed)?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        proxy.thread = Some(std::thread::Builder::new().name("chaos-links".to_owned()).spawn(move || runtime.block_on(work()))?);
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        proxy.thread = Some(
+            std::thread::Builder::new()
+                .name("chaos-links".to_owned())
+                .spawn(move || runtime.block_on(work()))?,
+        );
         Ok(proxy)
     }
 
@@ -130,7 +144,10 @@ impl LinkProxy {
         let mut moves = BTreeMap::new();
         let mut sockets = Vec::with_capacity(legs.len());
         for leg in legs {
-            let socket = listen(subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway), leg.port)?;
+            let socket = listen(
+                subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway),
+                leg.port,
+            )?;
             listeners.insert(leg.broker, socket.local_addr()?);
             let (sender, next) = mpsc::channel(1);
             moves.insert(leg.broker, sender);
@@ -147,11 +164,29 @@ impl LinkProxy {
             let thread = Rc::new(ThreadState::new(clock, counter, names));
             let all = LocalSet::new();
             for (leg, socket) in sockets {
-                all.spawn_local(accept_loop(leg, subnet, socket, reader.clone(), Rc::clone(&thread), seed));
+                all.spawn_local(accept_loop(
+                    leg,
+                    subnet,
+                    socket,
+                    reader.clone(),
+                    Rc::clone(&thread),
+                    seed,
+                ));
             }
             all.run_until(until.cancelled()).await;
         };
-        Ok((Self { links, consumers, listeners: Mutex::new(listeners), moves, refused, end, thread: None }, work))
+        Ok((
+            Self {
+                links,
+                consumers,
+                listeners: Mutex::new(listeners),
+                moves,
+                refused,
+                end,
+                thread: None,
+            },
+            work,
+        ))
     }
 
     /// Starts the proxy that these nodes advertise; `None` if they advertise none.
@@ -160,34 +195,55 @@ impl LinkProxy {
     /// As [`LinkProxy::start`].
     pub(crate) fn before(nodes: &[Node], clock: &Clock, seed: u64) -> io::Result<Option<Self>> {
         let leg = |node: &Node| {
-            let target = SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_listener.as_ref()?.port));
-            Some(ProxiedBroker { broker: node.id, port: node.proxy_listener.as_ref()?.port, target })
+            let target =
+                SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_listener.as_ref()?.port));
+            Some(ProxiedBroker {
+                broker: node.id,
+                port: node.proxy_listener.as_ref()?.port,
+                target,
+            })
         };
         let legs: Vec<ProxiedBroker> = nodes.iter().filter_map(leg).collect();
-        if legs.is_empty() { Ok(None) } else { Self::start(&legs, clock, seed).map(Some) }
+        if legs.is_empty() {
+            Ok(None)
+        } else {
+            Self::start(&legs, clock, seed).map(Some)
+        }
     }
 
     /// Where clients reach a broker.
     pub(crate) fn listener(&self, broker: BrokerId) -> Option<HostPort> {
-        self.listeners.lock().get(&broker).copied().map(HostPort::from)
+        self.listeners
+            .lock()
+            .get(&broker)
+            .copied()
+            .map(HostPort::from)
     }
 
     /// Moves a broker's listener to a new port. The old port refuses connections from then on.
     pub(crate) fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
         let socket = listen(Ipv4Addr::LOCALHOST, 0)?;
         let address = socket.local_addr()?;
-        let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
-        sent.ok_or_else(|| io::Error::other(format!("the listener of broker {broker} is not running")))?;
+        let sent = self
+            .moves
+            .get(&broker)
+            .and_then(|moves| moves.try_send(socket).ok());
+        sent.ok_or_else(|| {
+            io::Error::other(format!("the listener of broker {broker} is not running"))
+        })?;
         self.listeners.lock().insert(broker, address);
         Ok(address.into())
     }
 
-    /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
+    /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that
+    /// identifies members of other groups.
     pub(crate) fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
-        self.consumers.send_replace(names.into_iter().collect_tree());
+        self.consumers
+            .send_replace(names.into_iter().collect_tree());
     }
 
-    /// Sets or clears the fault on the links between these brokers and all clients or one group, for existing and new connections.
+    /// Sets or clears the fault on the links between these brokers and all clients or one group,
+    /// for existing and new connections.
     pub fn set(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) {
         self.links.send_modify(|links| {
             for broker in to {
@@ -212,7 +268,8 @@ impl LinkProxy {
         self.links.send_modify(|links| *links = Arc::default());
     }
 
-    /// The number of connections that could not be accepted or forwarded for lack of file descriptors.
+    /// The number of connections that could not be accepted or forwarded for lack of file
+    /// descriptors.
     pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -262,7 +319,9 @@ async fn accept_loop(
     thread: Rc<ThreadState>,
     seed: u64,
 ) {
-    let Ok(mut listener) = TcpListener::from_std(socket) else { return };
+    let Ok(mut listener) = TcpListener::from_std(socket) else {
+        return;
+    };
     // Clients keep trying an old port, so nothing else may get it.
     let mut retired = Vec::new();
     // Each connection has its own random stream, independent of the others.
@@ -285,7 +344,14 @@ async fn accept_loop(
                 stream += 1;
                 let target = leg.target.into();
                 let links = links.clone();
-                let connection = Connection { broker: leg.broker, target, links, thread: Rc::clone(&thread), rng, decoder: None };
+                let connection = Connection {
+                    broker: leg.broker,
+                    target,
+                    links,
+                    thread: Rc::clone(&thread),
+                    rng,
+                    decoder: None,
+                };
                 spawn_local(connection.serve(client));
             }
             Err(error) => {

@@ -1,4 +1,5 @@
-//! The name server of one client. It answers for the brokers, and passes every other query to the machine's name servers.
+//! The name server of one client. It answers for the brokers, and passes every other query to the
+//! machine's name servers.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -48,19 +49,33 @@ impl NameServer {
             let address = |last| Ipv4Addr::new(127, second | 0x80, third, last);
             Self::bind(address(1), port, (2..=254).map(address).collect())
         };
-        let is_taken = |bound: &io::Result<Self>| bound.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse);
-        (0..BIND_ATTEMPTS).map(|_| attempt()).find(|bound| !is_taken(bound)).unwrap_or_else(attempt)
+        let is_taken = |bound: &io::Result<Self>| {
+            bound
+                .as_ref()
+                .is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+        };
+        (0..BIND_ATTEMPTS)
+            .map(|_| attempt())
+            .find(|bound| !is_taken(bound))
+            .unwrap_or_else(attempt)
     }
 
     /// `addresses` are for the brokers, and must be this machine's.
     pub(crate) fn bind(host: Ipv4Addr, port: u16, addresses: Vec<Ipv4Addr>) -> io::Result<Self> {
         let explained = |error: io::Error| {
             let hint = match error.kind() {
-                io::ErrorKind::PermissionDenied => "run as root, or set `sysctl net.ipv4.ip_unprivileged_port_start=53`",
-                io::ErrorKind::AddrInUse => "make the name server that listens on all addresses use only its own",
+                io::ErrorKind::PermissionDenied => {
+                    "run as root, or set `sysctl net.ipv4.ip_unprivileged_port_start=53`"
+                }
+                io::ErrorKind::AddrInUse => {
+                    "make the name server that listens on all addresses use only its own"
+                }
                 _ => "they work only on Linux, with a local container engine",
             };
-            io::Error::new(error.kind(), format!("DNS faults need a name server at {host}:{port}: {error}; {hint}"))
+            io::Error::new(
+                error.kind(),
+                format!("DNS faults need a name server at {host}:{port}: {error}; {hint}"),
+            )
         };
         let tcp = listen(host, port).map_err(explained)?;
         let address = tcp.local_addr()?;
@@ -68,9 +83,23 @@ impl NameServer {
         udp.set_nonblocking(true)?;
         // A machine without this file has no other names to resolve.
         let system = std::fs::read_to_string(RESOLV_CONF).unwrap_or_default();
-        let servers = system.lines().filter_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok());
-        let upstream = servers.map(|server| SocketAddr::new(server, DNS_PORT)).collect();
-        Ok(Self { address, zone: watch::Sender::new(Zone::new(addresses)), upstream, udp, tcp })
+        let servers = system.lines().filter_map(|line| {
+            line.strip_prefix("nameserver")?
+                .split_whitespace()
+                .next()?
+                .parse()
+                .ok()
+        });
+        let upstream = servers
+            .map(|server| SocketAddr::new(server, DNS_PORT))
+            .collect();
+        Ok(Self {
+            address,
+            zone: watch::Sender::new(Zone::new(addresses)),
+            upstream,
+            udp,
+            tcp,
+        })
     }
 
     pub(super) async fn probe(&self, broker: BrokerId) -> io::Result<Vec<IpAddr>> {
@@ -86,7 +115,12 @@ impl NameServer {
         let udp = Rc::new(UdpSocket::from_std(self.udp.try_clone()?)?);
         let tcp = TcpListener::from_std(self.tcp.try_clone()?)?;
         let places = Arc::new(Semaphore::new(FORWARDED_MAX));
-        let is_client = |peer: SocketAddr| proxy.config.subnet.is_none_or(|subnet| subnet.admits(peer.ip()));
+        let is_client = |peer: SocketAddr| {
+            proxy
+                .config
+                .subnet
+                .is_none_or(|subnet| subnet.admits(peer.ip()))
+        };
         let mut buffer = vec![0; u16::MAX.into()];
         loop {
             tokio::select! {
@@ -95,12 +129,16 @@ impl NameServer {
                         // A resolver repeats a query whose response is lost.
                         let _ = udp.send_to(&response, peer).await;
                     } else if let Ok(place) = Arc::clone(&places).try_acquire_owned() {
-                        let forwarded = Arc::clone(&self).forward(buffer[..length].to_vec(), Rc::clone(&udp), peer);
+                        let forwarded = Arc::clone(&self).forward(
+                            buffer[..length].to_vec(), Rc::clone(&udp), peer
+                        );
                         spawn_local(async move { (forwarded.await, place) });
                     }
                 },
                 accepted = tcp.accept() => match accepted {
-                    Ok((client, peer)) if is_client(peer) => drop(spawn_local(Arc::clone(&self).serve_stream(client, Rc::clone(&proxy)))),
+                    Ok((client, peer)) if is_client(peer) => drop(
+                        spawn_local(Arc::clone(&self).serve_stream(client, Rc::clone(&proxy)))
+                    ),
                     _ => tokio::time::sleep(RETRY_BACKOFF).await,
                 },
             }
@@ -113,14 +151,25 @@ impl NameServer {
             && peer.ip() != PROBE_SOURCE
         {
             proxy.faults.count(event);
-            proxy.observer.observe_name(proxy.thread.clock.now(), broker, event);
+            proxy
+                .observer
+                .observe_name(proxy.thread.clock.now(), broker, event);
         }
         Some(response)
     }
 
-    async fn forward(self: Arc<Self>, query: Vec<u8>, udp: Rc<UdpSocket>, peer: SocketAddr) -> io::Result<usize> {
+    async fn forward(
+        self: Arc<Self>,
+        query: Vec<u8>,
+        udp: Rc<UdpSocket>,
+        peer: SocketAddr,
+    ) -> io::Result<usize> {
         for server in &self.upstream {
-            let any = if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+            let any = if server.is_ipv4() {
+                Ipv4Addr::UNSPECIFIED.into()
+            } else {
+                Ipv6Addr::UNSPECIFIED.into()
+            };
             if let Ok(response) = exchange(any, *server, &query).await {
                 return udp.send_to(&response, peer).await;
             }
@@ -129,7 +178,11 @@ impl NameServer {
     }
 
     /// A resolver uses TCP if a response is too long for UDP.
-    async fn serve_stream(self: Arc<Self>, mut client: TcpStream, proxy: Rc<ProxyState>) -> io::Result<()> {
+    async fn serve_stream(
+        self: Arc<Self>,
+        mut client: TcpStream,
+        proxy: Rc<ProxyState>,
+    ) -> io::Result<()> {
         loop {
             let query = read_message(&mut client).await?;
             if let Some(response) = self.respond(&query, client.peer_addr()?, &proxy) {
@@ -149,5 +202,7 @@ async fn read_message(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
 }
 
 async fn write_message(stream: &mut TcpStream, message: &[u8]) -> io::Result<()> {
-    stream.write_all(&[&(message.len() as u16).to_be_bytes(), message].concat()).await
+    stream
+        .write_all(&[&(message.len() as u16).to_be_bytes(), message].concat())
+        .await
 }

@@ -9,7 +9,8 @@ use rand_chacha::ChaCha12Rng;
 use crate::clock::Moment;
 use crate::model::Pace;
 
-/// Under a rate limit, each chunk takes this long to send, so that a slow link is smooth rather than bursty.
+/// Under a rate limit, each chunk takes this long to send, so that a slow link is smooth rather
+/// than bursty.
 const CHUNK_DURATION: Duration = Duration::from_millis(20);
 /// Smallest chunk that is worth a system call.
 const CHUNK_BYTES_MIN: usize = 512;
@@ -18,7 +19,8 @@ const CHUNK_BYTES_MIN: usize = 512;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lane {
     free_at: Moment,
-    /// The rate at which `free_at` was computed. A new rate starts without a backlog, because a change flushes in-flight bytes.
+    /// The rate at which `free_at` was computed. A new rate starts without a backlog, because a
+    /// change flushes in-flight bytes.
     rate: Option<NonZeroU64>,
 }
 
@@ -29,9 +31,14 @@ impl Lane {
             self.rate = None;
             return now;
         };
-        let micros = (bytes as u64).saturating_mul(1_000_000).div_ceil(rate.get());
+        let micros = (bytes as u64)
+            .saturating_mul(1_000_000)
+            .div_ceil(rate.get());
         if self.rate != Some(rate) {
-            *self = Self { free_at: now, rate: Some(rate) };
+            *self = Self {
+                free_at: now,
+                rate: Some(rate),
+            };
         }
         self.free_at = self.free_at.max(now) + Duration::from_micros(micros);
         self.free_at
@@ -49,9 +56,15 @@ pub(super) fn latency(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
 }
 
 pub(super) fn chunk_bytes(pace: &Pace, room: usize) -> usize {
-    let Some(rate) = pace.bytes_per_second else { return room };
+    let Some(rate) = pace.bytes_per_second else {
+        return room;
+    };
     let chunk = u128::from(rate.get()) * CHUNK_DURATION.as_millis() / 1000;
-    room.min(usize::try_from(chunk).unwrap_or(usize::MAX).max(CHUNK_BYTES_MIN))
+    room.min(
+        usize::try_from(chunk)
+            .unwrap_or(usize::MAX)
+            .max(CHUNK_BYTES_MIN),
+    )
 }
 
 #[cfg(test)]
@@ -65,7 +78,11 @@ mod tests {
     }
 
     fn pace(delay: u64, jitter: u64, rate: Option<u64>) -> Pace {
-        Pace { delay: ms(delay), jitter: ms(jitter), bytes_per_second: rate.and_then(NonZeroU64::new) }
+        Pace {
+            delay: ms(delay),
+            jitter: ms(jitter),
+            bytes_per_second: rate.and_then(NonZeroU64::new),
+        }
     }
 
     #[test]
@@ -74,33 +91,68 @@ mod tests {
         let pace = pace(0, 0, Some(1_000));
         let start = Moment(5_000_000);
         assert_eq!(lane.reserve(start, 100, &pace), start + ms(100));
-        assert_eq!(lane.reserve(start, 50, &pace), start + ms(150), "the second piece waits for the first");
+        assert_eq!(
+            lane.reserve(start, 50, &pace),
+            start + ms(150),
+            "the second piece waits for the first"
+        );
         let later = start + ms(900);
-        assert_eq!(lane.reserve(later, 10, &pace), later + ms(10), "an idle link has saved nothing up");
-        assert_eq!(lane.reserve(later, 10, &Pace { bytes_per_second: None, ..pace }), later);
+        assert_eq!(
+            lane.reserve(later, 10, &pace),
+            later + ms(10),
+            "an idle link has saved nothing up"
+        );
+        assert_eq!(
+            lane.reserve(
+                later,
+                10,
+                &Pace {
+                    bytes_per_second: None,
+                    ..pace
+                }
+            ),
+            later
+        );
         lane.reserve(later, 100_000, &pace);
-        let faster = Pace { bytes_per_second: NonZeroU64::new(10_000), ..pace };
-        assert_eq!(lane.reserve(later, 100, &faster), later + ms(10), "another rate owes nothing of the one before");
+        let faster = Pace {
+            bytes_per_second: NonZeroU64::new(10_000),
+            ..pace
+        };
+        assert_eq!(
+            lane.reserve(later, 100, &faster),
+            later + ms(10),
+            "another rate owes nothing of the one before"
+        );
     }
 
     #[test]
     fn jitter_goes_both_ways_and_repeats_with_its_seed() {
         let draw = |seed| {
             let mut rng = ChaCha12Rng::seed_from_u64(seed);
-            (0..200).map(|_| latency(&pace(50, 20, None), &mut rng)).collect::<Vec<_>>()
+            (0..200)
+                .map(|_| latency(&pace(50, 20, None), &mut rng))
+                .collect::<Vec<_>>()
         };
         let drawn = draw(7);
-        assert!(drawn.iter().all(|delay| (ms(30)..=ms(70)).contains(delay)), "{drawn:?}");
-        assert!(drawn.iter().any(|delay| *delay < ms(40)) && drawn.iter().any(|delay| *delay > ms(60)));
+        assert!(
+            drawn.iter().all(|delay| (ms(30)..=ms(70)).contains(delay)),
+            "{drawn:?}"
+        );
+        assert!(
+            drawn.iter().any(|delay| *delay < ms(40)) && drawn.iter().any(|delay| *delay > ms(60))
+        );
         assert_eq!(drawn, draw(7));
         assert_ne!(drawn, draw(8));
     }
 
     #[test]
     fn a_slow_link_reads_small_chunks() {
-        for (rate, room, chunk) in
-            [(None, 65_536, 65_536), (Some(1_000), 65_536, 512), (Some(1_000_000), 65_536, 20_000), (Some(1_000_000), 7, 7)]
-        {
+        for (rate, room, chunk) in [
+            (None, 65_536, 65_536),
+            (Some(1_000), 65_536, 512),
+            (Some(1_000_000), 65_536, 20_000),
+            (Some(1_000_000), 7, 7),
+        ] {
             assert_eq!(chunk_bytes(&pace(0, 0, rate), room), chunk, "{rate:?}");
         }
     }

@@ -1,4 +1,5 @@
-//! One direction of a connection: a bounded queue of chunks with due times, followed by the end of the stream.
+//! One direction of a connection: a bounded queue of chunks with due times, followed by the end of
+//! the stream.
 //!
 //! Order is kept regardless of due times, and nothing is lost.
 
@@ -42,7 +43,11 @@ pub(super) struct Pipe {
 impl Pipe {
     /// How many more bytes it accepts; 0 after the end of the stream.
     pub(super) fn room(&self) -> usize {
-        if self.end.is_some() { 0 } else { CAPACITY.saturating_sub(self.queued_bytes) }
+        if self.end.is_some() {
+            0
+        } else {
+            CAPACITY.saturating_sub(self.queued_bytes)
+        }
     }
 
     /// Queues bytes that are due at `at`: at most [`Pipe::room`], or one whole frame.
@@ -72,7 +77,9 @@ impl Pipe {
 
     /// Consumes `written` of the bytes that were due.
     pub(super) fn advance(&mut self, written: usize) {
-        let Some((_, bytes)) = self.chunks.front_mut() else { return };
+        let Some((_, bytes)) = self.chunks.front_mut() else {
+            return;
+        };
         let written = written.min(bytes.len());
         bytes.advance(written);
         self.queued_bytes -= written;
@@ -83,7 +90,8 @@ impl Pipe {
 
     /// Removes the first chunk, if it is due.
     pub(super) fn pop(&mut self, now: Moment) -> Option<Bytes> {
-        let (_, bytes) = matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.chunks.pop_front())??;
+        let (_, bytes) =
+            matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.chunks.pop_front())??;
         self.queued_bytes -= bytes.len();
         Some(bytes)
     }
@@ -97,7 +105,11 @@ impl Pipe {
         if self.is_held || self.has_ended {
             return None;
         }
-        let at = self.chunks.front().map(|(at, _)| *at).or(self.end.map(|(at, _)| at))?;
+        let at = self
+            .chunks
+            .front()
+            .map(|(at, _)| *at)
+            .or(self.end.map(|(at, _)| at))?;
         (at > now).then_some(at)
     }
 
@@ -130,16 +142,25 @@ mod tests {
         pipe.push(Moment(20), bytes("late"));
         pipe.push(Moment(10), bytes("early"));
         pipe.finish(Moment(5), StreamEnd::Closed);
-        assert_eq!((pipe.due(Moment(19)), pipe.next_at(Moment(19))), (None, Some(Moment(20))));
+        assert_eq!(
+            (pipe.due(Moment(19)), pipe.next_at(Moment(19))),
+            (None, Some(Moment(20)))
+        );
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"late")));
         pipe.advance(2);
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"te")));
         pipe.advance(2);
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"early")));
         pipe.advance(5);
-        assert_eq!(pipe.due(Moment(20)), Some(Due::StreamEnd(StreamEnd::Closed)));
+        assert_eq!(
+            pipe.due(Moment(20)),
+            Some(Due::StreamEnd(StreamEnd::Closed))
+        );
         pipe.has_ended = true;
-        assert_eq!((pipe.due(Moment(99)), pipe.has_ended, pipe.room()), (None, true, 0));
+        assert_eq!(
+            (pipe.due(Moment(99)), pipe.has_ended, pipe.room()),
+            (None, true, 0)
+        );
     }
 
     #[test]
@@ -148,9 +169,16 @@ mod tests {
         pipe.hold(true, Moment(0));
         pipe.push(Moment(50), bytes("a"));
         pipe.finish(Moment(60), StreamEnd::Reset);
-        assert_eq!((pipe.due(Moment(90)), pipe.next_at(Moment(0))), (None, None));
+        assert_eq!(
+            (pipe.due(Moment(90)), pipe.next_at(Moment(0))),
+            (None, None)
+        );
         pipe.hold(false, Moment(40));
-        assert_eq!(pipe.due(Moment(40)), Some(Due::Bytes(b"a")), "although its own moment is later");
+        assert_eq!(
+            pipe.due(Moment(40)),
+            Some(Due::Bytes(b"a")),
+            "although its own moment is later"
+        );
         pipe.advance(1);
         assert_eq!(pipe.due(Moment(40)), Some(Due::StreamEnd(StreamEnd::Reset)));
     }
@@ -174,7 +202,8 @@ mod tests {
     }
 
     proptest! {
-        /// For any sequence of pushes, holds and partial writes, the same bytes come out in the same order.
+        /// For any sequence of pushes, holds and partial writes, the same bytes come out in the
+        /// same order.
         #[test]
         fn nothing_is_lost_or_swapped(
             steps in prop::collection::vec((0_u8..5, 1_usize..40, 0_u64..30), 1..120),
@@ -188,7 +217,12 @@ mod tests {
                 match what {
                     0 | 1 => {
                         let count = count.min(pipe.room());
-                        let chunk: Vec<u8> = (0..count).map(|_| { next = next.wrapping_add(1); next }).collect();
+                        let chunk: Vec<u8> = (0..count)
+                            .map(|_| {
+                                next = next.wrapping_add(1);
+                                next
+                            })
+                            .collect();
                         sent.extend_from_slice(&chunk);
                         pipe.push(Moment(now.0 + later), Bytes::from(chunk));
                     }

@@ -1,8 +1,10 @@
-//! Gives the processes of an application their own `/etc/resolv.conf`, in a private mount namespace. The machine's files stay as they are.
+//! Gives the processes of an application their own `/etc/resolv.conf`, in a private mount
+//! namespace. The machine's files stay as they are.
 //!
 //! A shell holds the namespace until its input closes, and `nsenter` starts each instance in it.
 //!
-//! If the machine replaces one of the files by a rename, as NetworkManager does, Linux removes the mount on it in every namespace.
+//! If the machine replaces one of the files by a rename, as NetworkManager does, Linux removes the
+//! mount on it in every namespace.
 
 use std::io;
 use std::net::IpAddr;
@@ -46,53 +48,102 @@ pub(crate) struct PrivateResolver {
 
 /// Whether this machine allows DNS faults for a process. The error says what it lacks.
 pub(crate) async fn check_dns_faults() -> io::Result<()> {
-    PrivateResolver::start(None, NameServer::on_loopback(DNS_PORT)?.address.ip(), Path::new("."), &Launcher::default()).await.map(drop)
+    PrivateResolver::start(
+        None,
+        NameServer::on_loopback(DNS_PORT)?.address.ip(),
+        Path::new("."),
+        &Launcher::default(),
+    )
+    .await
+    .map(drop)
 }
 
 /// Any other user needs a user namespace, in which it keeps its ID.
 fn unless_root(options: [&str; 2]) -> Vec<&str> {
-    if rustix::process::geteuid().is_root() { Vec::new() } else { options.into() }
+    if rustix::process::geteuid().is_root() {
+        Vec::new()
+    } else {
+        options.into()
+    }
 }
 
 /// Without its holder, no further process can enter the namespace.
 async fn is_mounted(holder: &mut Child) -> bool {
-    let (Some(input), Some(output)) = (&mut holder.stdin, &mut holder.stdout) else { return false };
+    let (Some(input), Some(output)) = (&mut holder.stdin, &mut holder.stdout) else {
+        return false;
+    };
     input.write_all(b"\n").await.is_ok() && matches!(output.read_u8().await, Ok(b'y'))
 }
 
 impl PrivateResolver {
-    /// `directory` becomes the working directory of its processes, which must come from the same `launcher`.
-    pub(crate) async fn start(run: Option<&RunId>, server: IpAddr, directory: &Path, launcher: &Launcher) -> io::Result<Self> {
+    /// `directory` becomes the working directory of its processes, which must come from the same
+    /// `launcher`.
+    pub(crate) async fn start(
+        run: Option<&RunId>,
+        server: IpAddr,
+        directory: &Path,
+        launcher: &Launcher,
+    ) -> io::Result<Self> {
         let files = TemporaryDirectory::create(run, Readers::User)?;
-        let changes =
-            [(RESOLV_CONF, "nameserver", server.to_string()), ("/etc/nsswitch.conf", "hosts:", "files myhostname dns".to_owned())];
+        let changes = [
+            (RESOLV_CONF, "nameserver", server.to_string()),
+            (
+                "/etc/nsswitch.conf",
+                "hosts:",
+                "files myhostname dns".to_owned(),
+            ),
+        ];
         for (original, key, value) in changes {
             let text = std::fs::read_to_string(original).unwrap_or_default();
-            let others = String::from_iter(text.split_inclusive('\n').filter(|line| !line.trim_start().starts_with(key)));
+            let others = String::from_iter(
+                text.split_inclusive('\n')
+                    .filter(|line| !line.trim_start().starts_with(key)),
+            );
             let copy = files.path().join(original.trim_start_matches("/etc/"));
             std::fs::write(&copy, format!("{key} {value}\n{others}"))?;
             std::fs::set_permissions(copy, PermissionsExt::from_mode(0o644))?;
         }
         let denied = |why: &str| {
             let hint = "install util-linux, and run as root or allow unprivileged user namespaces \
-                        (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0); an `image` needs neither";
-            io::Error::other(format!("DNS faults need a mount namespace for the process: {}; {hint}", why.trim()))
+                        (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0); an \
+                        `image` needs neither";
+            io::Error::other(format!(
+                "DNS faults need a mount namespace for the process: {}; {hint}",
+                why.trim()
+            ))
         };
         let mut command = Command::new("unshare");
-        command.args(unless_root(["--map-current-user", "--keep-caps"])).args(["--mount", "--propagation", "private"]);
+        command
+            .args(unless_root(["--map-current-user", "--keep-caps"]))
+            .args(["--mount", "--propagation", "private"]);
         command
             .args(["/bin/sh", "-c", &format!("{HOLDER}{WATCH}"), "sh"])
             .arg(files.path())
             .arg("/etc")
             .current_dir(directory)
             .process_group(0);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut holder = launcher.spawn(command).await.map_err(|error| denied(&format!("unshare: {error}")))?;
-        let (pid, output) = holder.id().zip(holder.stdout.as_mut()).ok_or(io::ErrorKind::BrokenPipe)?;
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut holder = launcher
+            .spawn(command)
+            .await
+            .map_err(|error| denied(&format!("unshare: {error}")))?;
+        let (pid, output) = holder
+            .id()
+            .zip(holder.stdout.as_mut())
+            .ok_or(io::ErrorKind::BrokenPipe)?;
         if output.read_u8().await.is_err() {
-            return Err(denied(&String::from_utf8_lossy(&holder.wait_with_output().await?.stderr)));
+            return Err(denied(&String::from_utf8_lossy(
+                &holder.wait_with_output().await?.stderr,
+            )));
         }
-        Ok(Self { pid, holder: Mutex::new(holder), _files: files })
+        Ok(Self {
+            pid,
+            holder: Mutex::new(holder),
+            _files: files,
+        })
     }
 
     /// Returns once its processes get the machine's files instead of their own.
@@ -106,9 +157,17 @@ impl PrivateResolver {
     /// The program replaces `nsenter`, so signals and exit codes are its own.
     pub(crate) fn command(&self, program: &str) -> Command {
         // The application's own PATH may lack it.
-        let mut command = Command::new(which::which("nsenter").unwrap_or_else(|_| "nsenter".into()));
+        let mut command =
+            Command::new(which::which("nsenter").unwrap_or_else(|_| "nsenter".into()));
         command.args(unless_root(["--user", "--preserve-credentials"]));
-        command.args(["--mount", "--wd", "--target", &self.pid.to_string(), "--", program]);
+        command.args([
+            "--mount",
+            "--wd",
+            "--target",
+            &self.pid.to_string(),
+            "--",
+            program,
+        ]);
         command
     }
 }
@@ -129,8 +188,13 @@ mod tests {
                 std::fs::hard_link(own.join(file), etc.join(file)).unwrap();
             }
             let mut command = Command::new("/bin/sh");
-            let mut holder =
-                command.args(["-c", WATCH, "sh"]).args([own, etc]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            let mut holder = command
+                .args(["-c", WATCH, "sh"])
+                .args([own, etc])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .unwrap();
             assert!(is_mounted(&mut holder).await && is_mounted(&mut holder).await);
             std::fs::write(etc.join("new"), "").unwrap();
             std::fs::rename(etc.join("new"), etc.join(replaced)).unwrap();

@@ -1,4 +1,5 @@
-//! The names of the brokers for one client: their addresses, and the response to each DNS query. Pure.
+//! The names of the brokers for one client: their addresses, and the response to each DNS query.
+//! Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -44,7 +45,13 @@ pub(super) type Response = (Vec<u8>, Option<(BrokerId, AccessEvent)>);
 impl Zone {
     /// Needs at least two addresses.
     pub(super) fn new(mut addresses: Vec<Ipv4Addr>) -> Self {
-        Self { dead: addresses.remove(0), addresses, moves: BTreeMap::new(), silent: BTreeSet::new(), fault: None }
+        Self {
+            dead: addresses.remove(0),
+            addresses,
+            moves: BTreeMap::new(),
+            silent: BTreeSet::new(),
+            fault: None,
+        }
     }
 
     pub(super) fn address_of(&self, broker: BrokerId) -> Ipv4Addr {
@@ -52,7 +59,10 @@ impl Zone {
     }
 
     pub(super) fn fault_of(&self, broker: BrokerId) -> Option<LookupFault> {
-        self.fault.as_ref().filter(|(_, brokers)| brokers.contains(&broker)).map(|(fault, _)| *fault)
+        self.fault
+            .as_ref()
+            .filter(|(_, brokers)| brokers.contains(&broker))
+            .map(|(fault, _)| *fault)
     }
 
     pub(super) fn is_silent(&self, broker: BrokerId, address: Ipv4Addr) -> bool {
@@ -63,7 +73,9 @@ impl Zone {
     pub(super) fn move_broker(&mut self, broker: BrokerId, old: DeadAddress) -> Result<(), String> {
         let moves = self.moves.entry(broker).or_default();
         if *moves + 1 == self.addresses.len() {
-            return Err(format!("broker {broker} has moved {moves} times, and no unused address is left"));
+            return Err(format!(
+                "broker {broker} has moved {moves} times, and no unused address is left"
+            ));
         }
         if old == DeadAddress::Silent {
             self.silent.insert((broker, self.addresses[*moves]));
@@ -75,12 +87,16 @@ impl Zone {
     pub(super) fn records_of(&self, broker: BrokerId) -> (Vec<Ipv4Addr>, AccessEvent) {
         match self.fault_of(broker) {
             None => (vec![self.address_of(broker)], AccessEvent::LookedUp),
-            Some(LookupFault::DeadFirst(_)) => (vec![self.dead, self.address_of(broker)], AccessEvent::DeadAddressFirst),
+            Some(LookupFault::DeadFirst(_)) => (
+                vec![self.dead, self.address_of(broker)],
+                AccessEvent::DeadAddressFirst,
+            ),
             Some(LookupFault::Fails) => (Vec::new(), AccessEvent::LookupFailed),
         }
     }
 
-    /// `None`: the query is for another server. A broker's name with a search domain behind it does not exist.
+    /// `None`: the query is for another server. A broker's name with a search domain behind it does
+    /// not exist.
     pub(super) fn respond(&self, query: &[u8]) -> Option<Response> {
         let query = Packet::parse(query).ok()?;
         let question = query.questions.first()?.clone();
@@ -88,9 +104,15 @@ impl Zone {
         if !name.contains(&format!(".{DOMAIN}")) && !name.ends_with(".127.in-addr.arpa") {
             return None;
         }
-        let id = name.strip_prefix("broker-").and_then(|rest| rest.strip_suffix(DOMAIN)?.strip_suffix('.')?.parse().ok());
+        let id = name
+            .strip_prefix("broker-")
+            .and_then(|rest| rest.strip_suffix(DOMAIN)?.strip_suffix('.')?.parse().ok());
         let mut response = Packet::new_reply(query.id());
-        response.set_flags(PacketFlag::AUTHORITATIVE_ANSWER | PacketFlag::RECURSION_DESIRED | PacketFlag::RECURSION_AVAILABLE);
+        response.set_flags(
+            PacketFlag::AUTHORITATIVE_ANSWER
+                | PacketFlag::RECURSION_DESIRED
+                | PacketFlag::RECURSION_AVAILABLE,
+        );
         *response.rcode_mut() = RCODE::NameError;
         let mut lookup = None;
         if let Some(broker) = id.map(BrokerId) {
@@ -99,8 +121,14 @@ impl Zone {
                 *response.rcode_mut() = RCODE::NoError;
             }
             if question.qtype == TYPE::A.into() {
-                let record =
-                    |address: Ipv4Addr| ResourceRecord::new(question.qname.clone(), CLASS::IN, RECORD_TTL, RData::A(address.into()));
+                let record = |address: Ipv4Addr| {
+                    ResourceRecord::new(
+                        question.qname.clone(),
+                        CLASS::IN,
+                        RECORD_TTL,
+                        RData::A(address.into()),
+                    )
+                };
                 response.answers.extend(addresses.into_iter().map(record));
                 lookup = Some((broker, event));
             }

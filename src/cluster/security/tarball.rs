@@ -1,6 +1,7 @@
 //! Packs one file as a tar archive, the format in which the container engine accepts uploads.
 
-/// The UID and GID under which the official image runs Kafka. Images that run as root can read the file too.
+/// The UID and GID under which the official image runs Kafka. Images that run as root can read the
+/// file too.
 const OWNER: u64 = 1000;
 
 /// An archive with one file that only its owner can read.
@@ -26,10 +27,21 @@ mod tests {
     #[test]
     fn tar_reads_it() {
         const BLOCK: usize = 512;
-        for content in ["", "a secret\n", &"x".repeat(BLOCK), &"y".repeat(5 * BLOCK + 1)] {
-            let archive = tarball("mnt/shared/config/server.properties", content.as_bytes()).unwrap();
+        for content in [
+            "",
+            "a secret\n",
+            &"x".repeat(BLOCK),
+            &"y".repeat(5 * BLOCK + 1),
+        ] {
+            let archive =
+                tarball("mnt/shared/config/server.properties", content.as_bytes()).unwrap();
             assert_eq!(archive.len() % BLOCK, 0);
-            let mut tar = Command::new("tar").args(["-xOf", "-"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            let mut tar = Command::new("tar")
+                .args(["-xOf", "-"])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .unwrap();
             tar.stdin.take().unwrap().write_all(&archive).unwrap();
             let output = tar.wait_with_output().unwrap();
             assert!(output.status.success());

@@ -1,4 +1,5 @@
-//! The actions of rules that the proxy cannot perform: those on a process, and those on the cluster.
+//! The actions of rules that the proxy cannot perform: those on a process, and those on the
+//! cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +64,14 @@ impl RuleExecutor {
         }
     }
 
-    async fn perform(&self, Trigger { rule, instance, request }: Trigger) -> Result<(), String> {
+    async fn perform(
+        &self,
+        Trigger {
+            rule,
+            instance,
+            request,
+        }: Trigger,
+    ) -> Result<(), String> {
         let fault = &self.rules[rule].fault;
         let delay = fault.delay().unwrap_or_default();
         match fault.action {
@@ -89,10 +97,17 @@ impl RuleExecutor {
             }
             RuleAction::MoveLeaders => {
                 let topics = self.topics.lock().await;
-                timeout(MOVE_TIMEOUT, self.move_leaders(&topics)).await.map_err(|_| "the leaders did not move in time")?
+                timeout(MOVE_TIMEOUT, self.move_leaders(&topics))
+                    .await
+                    .map_err(|_| "the leaders did not move in time")?
             }
             RuleAction::Evict => {
-                let member = self.app.wire.tracker().member(instance).ok_or("the process is not a member of a consumer group")?;
+                let member = self
+                    .app
+                    .wire
+                    .tracker()
+                    .member(instance)
+                    .ok_or("the process is not a member of a consumer group")?;
                 self.evict(&member).await
             }
             other => Err(format!("`{}` is an action of the proxy", other.name())),
@@ -101,7 +116,9 @@ impl RuleExecutor {
 
     async fn act(&self, instance: u32, act: Act) -> Result<(), String> {
         let done = async { Arc::clone(&self.app).act(instance, act)?.await };
-        done.await.map(drop).map_err(|(ActError::NoOp(reason) | ActError::Failed(reason))| reason)
+        done.await
+            .map(drop)
+            .map_err(|(ActError::NoOp(reason) | ActError::Failed(reason))| reason)
     }
 
     async fn restart(&self, instance: u32, downtime: Duration) -> Result<(), String> {
@@ -112,7 +129,8 @@ impl RuleExecutor {
         }
         self.act(instance, Act::Start).await?;
         // The program's start-up time does not count as recovery time.
-        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
+        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected)
+            .await;
         Ok(())
     }
 
@@ -135,7 +153,8 @@ impl RuleExecutor {
         self.expire(member).await;
     }
 
-    /// Removes the member of a process that has ended without leaving its group. If that fails, its session expires by itself.
+    /// Removes the member of a process that has ended without leaving its group. If that fails, its
+    /// session expires by itself.
     async fn expire(&self, member: Option<Membership>) {
         if let Some(member) = member.filter(|member| !member.is_static) {
             let _ = self.evict(&member).await;
@@ -146,8 +165,10 @@ impl RuleExecutor {
         let instance = self.app.size();
         self.app.resize(instance + 1);
         self.act(instance, Act::Start).await?;
-        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
-        self.wait_for(instance, JOIN_TIMEOUT, Tracker::has_progressed).await;
+        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected)
+            .await;
+        self.wait_for(instance, JOIN_TIMEOUT, Tracker::has_progressed)
+            .await;
         self.wait_until_stable(stable_for).await;
         self.app.resize(instance);
         let state = self.app.wire.tracker().state(instance);
@@ -161,38 +182,81 @@ impl RuleExecutor {
     async fn wait_until_stable(&self, stable_for: Duration) {
         let clock = &self.witness.clock;
         let began = self.witness.clock.now();
-        let stable_at = || began.max(self.app.wire.tracker().rebalanced_at(clock.now())).min(began + SETTLE_TIMEOUT) + stable_for;
+        let stable_at = || {
+            began
+                .max(self.app.wire.tracker().rebalanced_at(clock.now()))
+                .min(began + SETTLE_TIMEOUT)
+                + stable_for
+        };
         while clock.now() < stable_at() {
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn evict(&self, Membership { group, member, protocol, .. }: &Membership) -> Result<(), String> {
+    async fn evict(
+        &self,
+        Membership {
+            group,
+            member,
+            protocol,
+            ..
+        }: &Membership,
+    ) -> Result<(), String> {
         if !group.starts_with(&self.prefix) {
             return Err(format!("the group {group:?} is not the run's"));
         }
-        let (_, coordinator) = self.witness.find_coordinator(KeyType::Group, group).await.map_err(|error| error.to_string())?;
-        let removed = self.admin.remove_member(coordinator, group, member, *protocol == GroupProtocol::Consumer).await;
+        let (_, coordinator) = self
+            .witness
+            .find_coordinator(KeyType::Group, group)
+            .await
+            .map_err(|error| error.to_string())?;
+        let removed = self
+            .admin
+            .remove_member(
+                coordinator,
+                group,
+                member,
+                *protocol == GroupProtocol::Consumer,
+            )
+            .await;
         removed.map_err(|error| error.to_string())
     }
 
     /// Returns when every broker that responds shows the new leaders.
     async fn move_leaders(&self, topics: &[TopicName]) -> Result<(), String> {
-        let view = self.admin.metadata(Some(topics)).await.map_err(|error| error.to_string())?;
+        let view = self
+            .admin
+            .metadata(Some(topics))
+            .await
+            .map_err(|error| error.to_string())?;
         let moves = rotated(&view);
         if moves.is_empty() {
-            return Err("no partition of the plan's topics has a second in-sync replica".to_owned());
+            return Err(
+                "no partition of the plan's topics has a second in-sync replica".to_owned(),
+            );
         }
         let elect = async |(topic, replicas): &(TopicName, Vec<Replicas>)| {
             self.admin.reassign(topic, replicas).await?;
             let partitions: Vec<_> = replicas.iter().map(|(partition, _)| *partition).collect();
-            self.admin.elect_leaders(Election::Preferred, topic, &partitions).await?;
+            self.admin
+                .elect_leaders(Election::Preferred, topic, &partitions)
+                .await?;
             Ok::<_, AdminError>(())
         };
-        try_join_all(moves.iter().map(elect)).await.map_err(|error| error.to_string())?;
+        try_join_all(moves.iter().map(elect))
+            .await
+            .map_err(|error| error.to_string())?;
         loop {
-            let views = join_all(self.witness.brokers.values().map(|broker| self.witness.admin.metadata_of(broker, Some(topics)))).await;
-            if views.iter().any(Result::is_ok) && views.iter().flatten().all(|view| shows_moves(view, &moves)) {
+            let views = join_all(
+                self.witness
+                    .brokers
+                    .values()
+                    .map(|broker| self.witness.admin.metadata_of(broker, Some(topics))),
+            )
+            .await;
+            if views.iter().any(Result::is_ok)
+                && views.iter().flatten().all(|view| shows_moves(view, &moves))
+            {
                 return Ok(());
             }
             sleep(POLL_INTERVAL).await;
@@ -206,7 +270,10 @@ fn rotated(view: &ClusterView) -> Vec<(TopicName, Vec<Replicas>)> {
     for topic in &view.topics {
         let mut partitions = Vec::new();
         for partition in &topic.partitions {
-            let Some(next) = partition.replicas.iter().position(|node| Some(*node) != partition.leader && partition.isr.contains(node))
+            let Some(next) = partition
+                .replicas
+                .iter()
+                .position(|node| Some(*node) != partition.leader && partition.isr.contains(node))
             else {
                 continue;
             };
@@ -224,6 +291,8 @@ fn rotated(view: &ClusterView) -> Vec<(TopicName, Vec<Replicas>)> {
 fn shows_moves(view: &ClusterView, moves: &[(TopicName, Vec<Replicas>)]) -> bool {
     moves.iter().all(|(topic, partitions)| {
         let leader = |index| view.topic(topic)?.partition(index)?.leader;
-        partitions.iter().all(|(index, replicas)| leader(*index) == replicas.first().copied())
+        partitions
+            .iter()
+            .all(|(index, replicas)| leader(*index) == replicas.first().copied())
     })
 }

@@ -1,4 +1,5 @@
-//! A running application: supervises each instance from launch to exit, and applies the actions of steps.
+//! A running application: supervises each instance from launch to exit, and applies the actions of
+//! steps.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -36,7 +37,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A process that has left the process group can keep the output open.
 const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long the exit of a process waits for all of its output to be saved. A step or a restart can be waiting too.
+/// How long the exit of a process waits for all of its output to be saved. A step or a restart can
+/// be waiting too.
 const SAVE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The proxy sees the connections of a process close within this time of its end.
@@ -103,7 +105,8 @@ impl App {
         }
     }
 
-    /// Returns when each instance has connected or exited. One that does neither is left to the verdict.
+    /// Returns when each instance has connected or exited. One that does neither is left to the
+    /// verdict.
     pub(super) async fn start_all(self: &Arc<Self>) {
         for instance in 0..self.spec.count {
             drop(Arc::clone(self).act(instance, Act::Start));
@@ -128,7 +131,12 @@ impl App {
     /// Paused instances are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
         self.is_ending.store(true, Ordering::Relaxed);
-        let stop = |instance| Arc::clone(self).act(instance, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(instance, Act::Kill)).ok();
+        let stop = |instance| {
+            Arc::clone(self)
+                .act(instance, Act::Stop(grace))
+                .or_else(|_| Arc::clone(self).act(instance, Act::Kill))
+                .ok()
+        };
         join_all(self.live_instances().into_iter().filter_map(stop)).await;
     }
 
@@ -136,13 +144,17 @@ impl App {
     pub(super) async fn refusal(&self) -> EngineError {
         tokio::select! {
             broker = self.bypassed_to.wait() => {
-                let what = format!("it connected to the broker at {broker} without its proxy, and was killed");
-                let hint = "check the topics and groups that it uses, and make it read KAFKA_BOOTSTRAP_SERVERS or {bootstrap}";
+                let what = format!(
+                    "it connected to the broker at {broker} without its proxy, and was killed"
+                );
+                let hint = "check the topics and groups that it uses, and make it read \
+                            KAFKA_BOOTSTRAP_SERVERS or {bootstrap}";
                 failed(&self.spec, format!("{what}\n  {hint}"), false)
             }
             topic = self.denied_write.wait() => {
                 let what = format!("its write to the existing topic `{topic}` was denied");
-                let hint = "to allow that, add --allow-writes; to give the run a topic of that name, move it from `existing-topics` to a [[topic]]";
+                let hint = "to allow that, add --allow-writes; to give the run a topic of that \
+                            name, move it from `existing-topics` to a [[topic]]";
                 failed(&self.spec, format!("{what}\n  {hint}"), true)
             }
         }
@@ -172,22 +184,37 @@ impl App {
         let left_out = self.lines_left_out.load(Ordering::Relaxed);
         if left_out > 0 {
             let lines = counted(left_out as usize, "line");
-            warnings.push(format!("`{name}` printed faster than its log could be saved, so {lines} of it were left out"));
+            warnings.push(format!(
+                "`{name}` printed faster than its log could be saved, so {lines} of it were left \
+                 out"
+            ));
         }
         if self.has_cut_event.load(Ordering::Relaxed) {
             let limit_mib = LINE_BYTES_MAX >> 20;
-            warnings.push(format!("`{name}` printed a verifiable-client line of more than {limit_mib} MiB, which was not counted"));
+            warnings.push(format!(
+                "`{name}` printed a verifiable-client line of more than {limit_mib} MiB, which \
+                 was not counted"
+            ));
         }
         warnings
     }
 
     fn live_instances(&self) -> Vec<u32> {
         let instances: Vec<u32> = self.supervisors.lock().keys().copied().collect();
-        instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
+        instances
+            .into_iter()
+            .filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited)
+            .collect()
     }
 
-    /// `delay` applies to a start. The instance counts as running meanwhile, so that its work stays pending.
-    fn act_after(self: Arc<Self>, instance: u32, act: Act, delay: Duration) -> Result<Confirmation, ActError> {
+    /// `delay` applies to a start. The instance counts as running meanwhile, so that its work stays
+    /// pending.
+    fn act_after(
+        self: Arc<Self>,
+        instance: u32,
+        act: Act,
+        delay: Duration,
+    ) -> Result<Confirmation, ActError> {
         use ProcessState::*;
         let (reply, replied) = oneshot::channel();
         let mut supervisors = self.supervisors.lock();
@@ -196,66 +223,135 @@ impl App {
             (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
             (Act::Kill, Running | Paused | Stopping) | (Act::Stop(_), Running) => Stopping,
             (Act::Pause, Running) => Paused,
-            (_, Exited) => return Err(ActError::NoOp(format!("`{}/{instance}` is not running", self.spec.name))),
+            (_, Exited) => {
+                return Err(ActError::NoOp(format!(
+                    "`{}/{instance}` is not running",
+                    self.spec.name
+                )));
+            }
             (_, state) => {
-                return Err(ActError::NoOp(format!("`{}/{instance}` is {}", self.spec.name, format!("{state:?}").to_lowercase())));
+                return Err(ActError::NoOp(format!(
+                    "`{}/{instance}` is {}",
+                    self.spec.name,
+                    format!("{state:?}").to_lowercase()
+                )));
             }
         };
         if act == Act::Start {
             let (tx, acts) = mpsc::channel(ACTS_MAX);
             supervisors.insert(instance, tx);
-            self.runtime.spawn(Arc::clone(&self).supervise(instance, delay, reply, acts));
+            self.runtime
+                .spawn(Arc::clone(&self).supervise(instance, delay, reply, acts));
         } else {
-            let busy = |_| ActError::Failed("the process is exiting or has not reacted to earlier steps".to_owned());
-            supervisors[&instance].try_send((act, reply)).map_err(busy)?;
+            let busy = |_| {
+                ActError::Failed(
+                    "the process is exiting or has not reacted to earlier steps".to_owned(),
+                )
+            };
+            supervisors[&instance]
+                .try_send((act, reply))
+                .map_err(busy)?;
         }
         tracker.apply(self.clock.now(), Input::Process(instance, next));
-        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the process exited first".to_owned())).map_err(ActError::Failed) }))
+        Ok(Box::pin(async {
+            replied
+                .await
+                .unwrap_or_else(|_| Err("the process exited first".to_owned()))
+                .map_err(ActError::Failed)
+        }))
     }
 
-    async fn supervise(self: Arc<Self>, instance: u32, delay: Duration, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
+    async fn supervise(
+        self: Arc<Self>,
+        instance: u32,
+        delay: Duration,
+        started: Reply,
+        acts: mpsc::Receiver<(Act, Reply)>,
+    ) {
         if !delay.is_zero() {
             sleep(delay).await;
         }
-        let path = self.output.join(format!("{}-{instance}.log", self.spec.name));
-        let log = OutputLog::new(path, self.env.masker(&self.spec.program), Some(Arc::clone(&self.wire.printed)));
+        let path = self
+            .output
+            .join(format!("{}-{instance}.log", self.spec.name));
+        let log = OutputLog::new(
+            path,
+            self.env.masker(&self.spec.program),
+            Some(Arc::clone(&self.wire.printed)),
+        );
         let mut on_exit = Vec::new();
         let launch = self.launches.fetch_add(1, Ordering::Relaxed);
         let launched = match self.wire.bootstrap(Some(instance)) {
             Ok(bootstrap) => {
-                AppProcess::launch(&self.spec, &self.env, (instance, launch), &bootstrap).await.map_err(|error| error.to_string())
+                AppProcess::launch(&self.spec, &self.env, (instance, launch), &bootstrap)
+                    .await
+                    .map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),
         };
         // A step that was cancelled no longer listens.
-        let _ = started.send(launched.as_ref().map(|_| "the process has started".to_owned()).map_err(Clone::clone));
+        let _ = started.send(
+            launched
+                .as_ref()
+                .map(|_| "the process has started".to_owned())
+                .map_err(Clone::clone),
+        );
         let may_restart = self.spec.is_supervised && launched.is_ok();
         let code = match launched {
-            Ok(process) => self.monitor(instance, process, acts, &log, &mut on_exit).await,
+            Ok(process) => {
+                self.monitor(instance, process, acts, &log, &mut on_exit)
+                    .await
+            }
             Err(reason) => {
-                log.note(self.clock.now(), &format!("chaos: cannot start the application: {reason}"));
+                log.note(
+                    self.clock.now(),
+                    &format!("chaos: cannot start the application: {reason}"),
+                );
                 None
             }
         };
         let output = log.finish(self.clock.now(), SAVE_TIMEOUT).await;
-        self.lines_left_out.fetch_add(output.lines_left_out, Ordering::Relaxed);
+        self.lines_left_out
+            .fetch_add(output.lines_left_out, Ordering::Relaxed);
         let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
-        let is_finished = (self.spec.is_job && code == Some(0)) || self.is_ending.load(Ordering::Relaxed);
+        let is_finished =
+            (self.spec.is_job && code == Some(0)) || self.is_ending.load(Ordering::Relaxed);
         let is_restarted = may_restart && !is_planned && !is_finished;
-        let logged_error = output.recent.hidden_error(self.clock.now()).filter(|_| !is_planned);
-        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, is_restarted, last_output: output.last_lines(), logged_error }));
+        let logged_error = output
+            .recent
+            .hidden_error(self.clock.now())
+            .filter(|_| !is_planned);
+        self.wire.apply(Input::Exited(Exit {
+            instance,
+            code,
+            is_planned,
+            is_restarted,
+            last_output: output.last_lines(),
+            logged_error,
+        }));
         if is_restarted {
             return self.restart(instance);
         }
-        let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
-        let confirmed = if is_planned { self.await_disconnect(instance, ending).await } else { Ok(ending) };
+        let ending = code.map_or_else(
+            || "the process has ended".to_owned(),
+            |code| format!("exited with code {code}"),
+        );
+        let confirmed = if is_planned {
+            self.await_disconnect(instance, ending).await
+        } else {
+            Ok(ending)
+        };
         for reply in on_exit {
             let _ = reply.send(confirmed.clone());
         }
     }
 
     fn restart(self: Arc<Self>, instance: u32) {
-        if let Some((members, member)) = self.abandoned_members.get().zip(self.wire.tracker().member(instance)) {
+        if let Some((members, member)) = self
+            .abandoned_members
+            .get()
+            .zip(self.wire.tracker().member(instance))
+        {
             // The receiver ends with the load.
             let _ = members.send(member);
         }
@@ -263,20 +359,27 @@ impl App {
         let _ = self.act_after(instance, Act::Start, RESTART_DELAY);
     }
 
-    /// A command can be a wrapper, such as `docker compose up`, whose end leaves the application running.
+    /// A command can be a wrapper, such as `docker compose up`, whose end leaves the application
+    /// running.
     async fn await_disconnect(&self, instance: u32, ending: String) -> Result<String, String> {
         let deadline = self.clock.now() + CLOSE_TIMEOUT;
         loop {
-            let open = self.wire.tracker().open_connections(self.clock.now(), instance);
+            let open = self
+                .wire
+                .tracker()
+                .open_connections(self.clock.now(), instance);
             if open == 0 {
                 return Ok(ending);
             }
             if !self.wire.is_undisturbed() {
-                return Ok(format!("{ending}; a fault hides whether its connections have closed"));
+                return Ok(format!(
+                    "{ending}; a fault hides whether its connections have closed"
+                ));
             }
             if self.clock.now() >= deadline {
                 return Err(format!(
-                    "the process has ended, but {open} of its connections are still open; make the command the application itself, or use `image` or `compose`"
+                    "the process has ended, but {open} of its connections are still open; make \
+                     the command the application itself, or use `image` or `compose`"
                 ));
             }
             sleep(POLL_INTERVAL / 5).await;
@@ -287,7 +390,10 @@ impl App {
     async fn monitor(
         &self,
         instance: u32,
-        AppProcess { output: mut chunks, handle }: AppProcess,
+        AppProcess {
+            output: mut chunks,
+            handle,
+        }: AppProcess,
         acts: mpsc::Receiver<(Act, Reply)>,
         log: &OutputLog,
         on_exit: &mut Vec<Reply>,
@@ -301,7 +407,8 @@ impl App {
                         self.has_cut_event.store(true, Ordering::Relaxed);
                     }
                 });
-                // More output can always be ready, and the steps of all applications share this thread.
+                // More output can always be ready, and the steps of all applications share this
+                // thread.
                 tokio::task::yield_now().await;
             }
         });
@@ -315,7 +422,8 @@ impl App {
         }
     }
 
-    /// Applies actions until the process exits, and returns the exit code. The rest of its process group ends with the handle.
+    /// Applies actions until the process exits, and returns the exit code. The rest of its process
+    /// group ends with the handle.
     async fn control(
         &self,
         instance: u32,
@@ -335,14 +443,18 @@ impl App {
                     if matches!(act, Act::Kill | Act::Stop(_)) {
                         let recent = log.recent();
                         let (error, error_at) = recent.logged_error().unzip();
-                        self.wire.apply(Input::Output { instance, lines: recent.last_lines(), error, error_at });
+                        self.wire.apply(
+                            Input::Output { instance, lines: recent.last_lines(), error, error_at }
+                        );
                     }
                     let applied = handle.apply(act).await;
                     if let Act::Stop(grace) = act {
                         kill_at = Some(self.clock.now() + grace);
                         grace_period = grace;
                     }
-                    if matches!(act, Act::Kill | Act::Stop(_)) { on_exit.push(reply) } else { _ = reply.send(applied) }
+                    if matches!(
+                        act, Act::Kill | Act::Stop(_)
+                    ) { on_exit.push(reply) } else { _ = reply.send(applied) }
                 }
                 () = self.clock.sleep_until(kill_at) => {
                     kill_at = None;
@@ -359,7 +471,12 @@ impl App {
 
 impl Members for App {
     fn id(&self) -> Option<String> {
-        self.wire.tracker().polled_groups().into_iter().next().map(|group| group.id)
+        self.wire
+            .tracker()
+            .polled_groups()
+            .into_iter()
+            .next()
+            .map(|group| group.id)
     }
 
     fn transactional_id(&self, instance: u32) -> Option<String> {
@@ -376,14 +493,21 @@ impl Members for App {
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {
         self.wire.apply(Input::Resized(size));
-        (self.size.swap(size, Ordering::Relaxed), self.live_instances())
+        (
+            self.size.swap(size, Ordering::Relaxed),
+            self.live_instances(),
+        )
     }
 
     /// Only its processes count. An application that has never connected is left to the verdict.
     fn stable_since(&self, _: Moment) -> Result<(), String> {
         let live_instances = self.live_instances();
         let tracker = self.wire.tracker();
-        let starting = live_instances.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
-        starting.map_or(Ok(()), |instance| Err(format!("instance {instance} has not connected")))
+        let starting = live_instances
+            .into_iter()
+            .find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
+        starting.map_or(Ok(()), |instance| {
+            Err(format!("instance {instance} has not connected"))
+        })
     }
 }

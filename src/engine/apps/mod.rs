@@ -1,6 +1,7 @@
 //! `[[apps]]` as a workload: programs that chaos knows nothing about, measured from the wire.
 //!
-//! They start during `prepare`, which waits for their first connection, so that a slow start does not use up the warm-up.
+//! They start during `prepare`, which waits for their first connection, so that a slow start does
+//! not use up the warm-up.
 
 mod actions;
 mod app;
@@ -93,7 +94,11 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
 }
 
 fn failed(spec: &AppSpec, reason: String, is_plan_fault: bool) -> EngineError {
-    EngineError::App { app: spec.name.clone(), reason, is_plan_fault }
+    EngineError::App {
+        app: spec.name.clone(),
+        reason,
+        is_plan_fault,
+    }
 }
 
 fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
@@ -103,78 +108,161 @@ fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
     }
 }
 
-/// Resolves once an application has tried to reach what the user has not allowed. Its results would then say nothing about it.
+/// Resolves once an application has tried to reach what the user has not allowed. Its results would
+/// then say nothing about it.
 async fn first_refusal(apps: &[Arc<App>]) -> EngineError {
-    select_all(apps.iter().map(|app| Box::pin(app.refusal()))).await.0
+    select_all(apps.iter().map(|app| Box::pin(app.refusal())))
+        .await
+        .0
 }
 
 /// Starts the application's name server, and makes its processes or containers use it.
-async fn serve_names(spec: &AppSpec, run: &RunId, env: &mut LaunchEnv) -> std::io::Result<Arc<NameServer>> {
-    if let Some(names) = env.project.as_ref().and_then(|project| project.names.clone()) {
+async fn serve_names(
+    spec: &AppSpec,
+    run: &RunId,
+    env: &mut LaunchEnv,
+) -> std::io::Result<Arc<NameServer>> {
+    if let Some(names) = env
+        .project
+        .as_ref()
+        .and_then(|project| project.names.clone())
+    {
         return Ok(names);
     }
     let names = NameServer::on_loopback(DNS_PORT)?;
     if let Some(guests) = env.guests.take() {
         env.guests = Some(guests.resolving_with(Some(names.address)));
     } else {
-        let directory = spec.program.directory.as_ref().map_or_else(|| ".".into(), |directory| env.directory.join(directory));
-        env.resolver = Some(PrivateResolver::start(Some(run), names.address.ip(), &directory, &env.launcher).await?);
+        let directory = spec
+            .program
+            .directory
+            .as_ref()
+            .map_or_else(|| ".".into(), |directory| env.directory.join(directory));
+        env.resolver = Some(
+            PrivateResolver::start(Some(run), names.address.ip(), &directory, &env.launcher)
+                .await?,
+        );
     }
     Ok(Arc::new(names))
 }
 
 impl Apps<'_> {
-    async fn create_project(&self, index: usize, context: SetupContext<'_>) -> Result<Option<Project>, EngineError> {
+    async fn create_project(
+        &self,
+        index: usize,
+        context: SetupContext<'_>,
+    ) -> Result<Option<Project>, EngineError> {
         let spec = &self.plan.apps[index];
-        let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else { return Ok(None) };
-        let run = Project::run_id(context.run, index).map_err(|error| failed(spec, error.to_string(), false))?;
+        let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else {
+            return Ok(None);
+        };
+        let run = Project::run_id(context.run, index)
+            .map_err(|error| failed(spec, error.to_string(), false))?;
         // Read it again: the project of an earlier application may now use its mounts.
-        let definition = Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
+        let definition =
+            Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
         let definition = definition.map_err(|why| unusable(spec, why))?;
         let password = definition.variable_of_any(&compose.with, security::PASSWORD);
         let start_proxy = |subnet| {
-            let config = program_proxy::config(self.plan, context, format!("a service beside `{}`", spec.name), "");
-            let mut config = ProxyConfig { subnet, allows_plaintext: true, ..config };
+            let config = program_proxy::config(
+                self.plan,
+                context,
+                format!("a service beside `{}`", spec.name),
+                "",
+            );
+            let mut config = ProxyConfig {
+                subnet,
+                allows_plaintext: true,
+                ..config
+            };
             let mut access = ProgramAccess::default();
             if let Some(security) = &spec.security {
                 config.security = context.cluster.access().clients;
                 let own = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
-                access = ProgramAccess::of_proxy((spec, security), context.run, false, &self.plan.directory(), &own, &mut config)
-                    .map_err(std::io::Error::other)?;
+                access = ProgramAccess::of_proxy(
+                    (spec, security),
+                    context.run,
+                    false,
+                    &self.plan.directory(),
+                    &own,
+                    &mut config,
+                )
+                .map_err(std::io::Error::other)?;
             }
-            Ok((KafkaProxy::unobserved(config, context.clock)?, Box::new(access) as _))
+            Ok((
+                KafkaProxy::unobserved(config, context.clock)?,
+                Box::new(access) as _,
+            ))
         };
         let host = GuestHost::new(host.daemon().clone(), run.clone());
-        let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
+        let project = Project::create(
+            host,
+            &run,
+            (compose, definition),
+            spec.listen.is_some(),
+            &start_proxy,
+        )
+        .await;
         let mut project = project.map_err(|reason| failed(spec, reason, false))?;
         if self.plan.access_of(&spec.name).uses_names {
-            project.serve_names().await.map_err(|reason| failed(spec, reason, false))?;
+            project
+                .serve_names()
+                .await
+                .map_err(|reason| failed(spec, reason, false))?;
         }
         Ok(Some(project))
     }
 
-    /// The listeners that applications must not reach without their proxies. A cluster that chaos has started has none.
+    /// The listeners that applications must not reach without their proxies. A cluster that chaos
+    /// has started has none.
     fn existing_brokers(&self, context: SetupContext<'_>) -> Vec<HostPort> {
         if self.plan.existing.is_none() {
             return Vec::new();
         }
-        context.cluster.nodes().iter().filter_map(|node| node.client_listener.clone()).collect()
+        context
+            .cluster
+            .nodes()
+            .iter()
+            .filter_map(|node| node.client_listener.clone())
+            .collect()
     }
 
     fn launched(&self) -> &[Arc<App>] {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn create(&self, index: usize, context: SetupContext<'_>, output: &Path, thread: &TaskThread) -> Result<Arc<App>, EngineError> {
+    async fn create(
+        &self,
+        index: usize,
+        context: SetupContext<'_>,
+        output: &Path,
+        thread: &TaskThread,
+    ) -> Result<Arc<App>, EngineError> {
         let spec = &self.plan.apps[index];
         let SetupContext { cluster, clock, .. } = context;
         let guests = spec.image.as_ref().and_then(|_| cluster.guests());
         if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
-            let missing = |error| failed(spec, format!("the image {image} is not available ({error}); pull or build it first"), false);
-            host.daemon().client().inspect_image(image).await.map_err(missing)?;
+            let missing = |error| {
+                failed(
+                    spec,
+                    format!("the image {image} is not available ({error}); pull or build it first"),
+                    false,
+                )
+            };
+            host.daemon()
+                .client()
+                .inspect_image(image)
+                .await
+                .map_err(missing)?;
         }
         let project = self.projects.lock().get(&index).cloned();
-        let rules: Vec<_> = self.plan.rules.iter().filter(|rule| rule.app == spec.name).cloned().collect();
+        let rules: Vec<_> = self
+            .plan
+            .rules
+            .iter()
+            .filter(|rule| rule.app == spec.name)
+            .cloned()
+            .collect();
         // The trials of a hunt have a namespace. Those without rules show where rules can fire.
         let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
         let denied_write = Arc::default();
@@ -182,19 +270,41 @@ impl Apps<'_> {
         let mut config = ProxyConfig {
             subnet: project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
-            rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
+            rules: traffic::proxy_rules(&rules)
+                .ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
             follows_rules,
-            ..program_proxy::config_of_app(self.plan, context, &spec.name, Arc::clone(&denied_write))
+            ..program_proxy::config_of_app(
+                self.plan,
+                context,
+                &spec.name,
+                Arc::clone(&denied_write),
+            )
         };
-        let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
+        let mut env = LaunchEnv {
+            guests,
+            project,
+            ..LaunchEnv::of(self.plan, context)
+        };
         let blocked_ports = bypass::blockable_ports(spec, &self.existing_brokers(context));
         if !blocked_ports.is_empty() {
-            let not_blocked = |error| failed(spec, format!("cannot block the brokers' ports for it: {error}"), false);
-            env.launcher = Launcher::blocking(blocked_ports).await.map_err(not_blocked)?;
+            let not_blocked = |error| {
+                failed(
+                    spec,
+                    format!("cannot block the brokers' ports for it: {error}"),
+                    false,
+                )
+            };
+            env.launcher = Launcher::blocking(blocked_ports)
+                .await
+                .map_err(not_blocked)?;
         }
         if self.plan.access_of(&spec.name).uses_names {
-            config.names = Some(serve_names(spec, context.run, &mut env).await.map_err(|error| failed(spec, error.to_string(), false))?);
+            config.names = Some(
+                serve_names(spec, context.run, &mut env)
+                    .await
+                    .map_err(|error| failed(spec, error.to_string(), false))?,
+            );
         }
         if let Some(security) = &spec.security {
             let inherited = |name: &str| match &env.project {
@@ -202,7 +312,13 @@ impl Apps<'_> {
                 None if spec.is_container() => None,
                 None => std::env::var(name).ok(),
             };
-            let own = |name: &str| spec.program.env.get(name).cloned().or_else(|| inherited(name));
+            let own = |name: &str| {
+                spec.program
+                    .env
+                    .get(name)
+                    .cloned()
+                    .or_else(|| inherited(name))
+            };
             config.security = cluster.access().clients;
             let access = ProgramAccess::of_proxy(
                 (spec, security),
@@ -218,19 +334,35 @@ impl Apps<'_> {
             is_job: spec.is_job,
             writes_irregularly: spec.writes_irregularly,
             grace: spec.grace,
-            ignored_topics: spec.ignored_topics.iter().map(|topic| env.namespace.qualified(topic)).collect(),
+            ignored_topics: spec
+                .ignored_topics
+                .iter()
+                .map(|topic| env.namespace.qualified(topic))
+                .collect(),
             rules: follows_rules.then(|| rules.clone()),
             ..Settings::default()
         };
         let wire = Wire::of_app(config, settings, context.folder, clock)?;
         // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
-        let app = Arc::new(App::new(spec.clone(), wire, env, output, denied_write, clock, &thread.runtime));
+        let app = Arc::new(App::new(
+            spec.clone(),
+            wire,
+            env,
+            output,
+            denied_write,
+            clock,
+            &thread.runtime,
+        ));
         let executor = RuleExecutor {
             app: Arc::clone(&app),
             rules,
             witness: Witness::new(cluster, clock),
-            admin: Admin::new(bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-rules"), clock.clone()),
+            admin: Admin::new(
+                bootstrap(cluster.nodes()),
+                cluster.access().clients.named("chaos-rules"),
+                clock.clone(),
+            ),
             topics: Vec::from_iter(self.plan.topics.iter().map(|topic| topic.name.clone())).into(),
             prefix: self.plan.prefix(),
         };
@@ -245,24 +377,45 @@ impl Workload for Apps<'_> {
         let directory = self.plan.directory();
         let mut warnings = Vec::new();
         for spec in &self.plan.apps {
-            let certificate = spec.security.as_ref().map_or(Ok(None), |security| security::own_certificate(security, &directory));
+            let certificate = spec.security.as_ref().map_or(Ok(None), |security| {
+                security::own_certificate(security, &directory)
+            });
             let certificate = certificate.map_err(|reason| failed(spec, reason, true))?;
             if certificate.is_some() && self.plan.access_of(&spec.name).uses_names {
-                warnings.push(format!("`{}`: a client that verifies host names needs a `certificate` for *.{DOMAIN}", spec.name));
-            } else if certificate.is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST)) {
-                let address = if spec.compose.is_some() { "the gateway of a new network" } else { "127.0.0.1" };
+                warnings.push(format!(
+                    "`{}`: a client that verifies host names needs a `certificate` for *.{DOMAIN}",
+                    spec.name
+                ));
+            } else if certificate
+                .is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST))
+            {
+                let address = if spec.compose.is_some() {
+                    "the gateway of a new network"
+                } else {
+                    "127.0.0.1"
+                };
                 let name = &spec.name;
                 warnings.push(format!(
-                    "`{name}`: the proxy is at {address}, so a client that verifies host names will reject its `certificate`"
+                    "`{name}`: the proxy is at {address}, so a client that verifies host names \
+                     will reject its `certificate`"
                 ));
             }
             if !spec.is_container() {
-                process::check_program(&spec.program, &directory).map_err(|reason| failed(spec, reason, true))?;
+                process::check_program(&spec.program, &directory)
+                    .map_err(|reason| failed(spec, reason, true))?;
             }
-            if let Some(file) = spec.compose.as_ref().map(|compose| directory.join(&compose.file)).filter(|file| !file.is_file()) {
+            if let Some(file) = spec
+                .compose
+                .as_ref()
+                .map(|compose| directory.join(&compose.file))
+                .filter(|file| !file.is_file())
+            {
                 return Err(failed(
                     spec,
-                    format!("{} is not a file; a relative path starts at the plan's directory", file.display()),
+                    format!(
+                        "{} is not a file; a relative path starts at the plan's directory",
+                        file.display()
+                    ),
                     true,
                 ));
             }
@@ -275,28 +428,50 @@ impl Workload for Apps<'_> {
             let mut remarks = Remarks::default();
             for spec in &self.plan.apps {
                 if self.plan.existing.is_some() {
-                    remarks.notes.push(program_proxy::reach(self.plan, &format!("`{}`", spec.name)));
+                    remarks
+                        .notes
+                        .push(program_proxy::reach(self.plan, &format!("`{}`", spec.name)));
                     if spec.is_container() || !Launcher::can_block() {
                         let name = &spec.name;
-                        remarks.notes.push(format!("`{name}` cannot be kept from the brokers' own addresses, so it must not have them."));
+                        remarks.notes.push(format!(
+                            "`{name}` cannot be kept from the brokers' own addresses, so it must \
+                             not have them."
+                        ));
                     }
                 }
                 if self.plan.access_of(&spec.name).uses_names {
-                    let allowed = if spec.is_container() { NameServer::on_loopback(DNS_PORT).map(drop) } else { check_dns_faults().await };
+                    let allowed = if spec.is_container() {
+                        NameServer::on_loopback(DNS_PORT).map(drop)
+                    } else {
+                        check_dns_faults().await
+                    };
                     allowed.map_err(|error| failed(spec, error.to_string(), false))?;
                 }
-                let Some(compose) = &spec.compose else { continue };
+                let Some(compose) = &spec.compose else {
+                    continue;
+                };
                 let daemon = Daemon::connect().await;
                 let of_app = |text: String| format!("`{}`: {text}", spec.name);
-                remarks
-                    .warnings
-                    .extend(daemon.as_ref().err().map(|_| of_app("its images and mounts were not checked: no container engine".into())));
-                match Definition::read(daemon.as_ref().ok(), &RunId::fresh(&Clock::real()), compose, &self.plan.directory()).await {
-                    Ok(Definition { notes, warnings, .. }) => {
+                remarks.warnings.extend(daemon.as_ref().err().map(|_| {
+                    of_app("its images and mounts were not checked: no container engine".into())
+                }));
+                match Definition::read(
+                    daemon.as_ref().ok(),
+                    &RunId::fresh(&Clock::real()),
+                    compose,
+                    &self.plan.directory(),
+                )
+                .await
+                {
+                    Ok(Definition {
+                        notes, warnings, ..
+                    }) => {
                         remarks.notes.extend(notes.into_iter().map(of_app));
                         remarks.warnings.extend(warnings.into_iter().map(of_app));
                     }
-                    Err(Unusable::NoCompose(why)) => remarks.warnings.push(of_app(format!("{} was not checked: {why}", compose.file))),
+                    Err(Unusable::NoCompose(why)) => remarks
+                        .warnings
+                        .push(of_app(format!("{} was not checked: {why}", compose.file))),
                     Err(why) => return Err(unusable(spec, why)),
                 }
             }
@@ -304,24 +479,44 @@ impl Workload for Apps<'_> {
         })
     }
 
-    /// A Compose service's port is on its network's gateway, where it can also conflict with the user's own broker.
+    /// A Compose service's port is on its network's gateway, where it can also conflict with the
+    /// user's own broker.
     fn check_ports(&self) -> Result<(), EngineError> {
-        for (spec, port) in self.plan.apps.iter().filter(|spec| spec.compose.is_none()).filter_map(|spec| Some((spec, spec.listen?))) {
-            let hint = "stop the program that has it, such as your own broker, or choose another port";
-            KafkaProxy::check_port(port).map_err(|error| failed(spec, format!("cannot listen on port {port}: {error}; {hint}"), false))?;
+        for (spec, port) in self
+            .plan
+            .apps
+            .iter()
+            .filter(|spec| spec.compose.is_none())
+            .filter_map(|spec| Some((spec, spec.listen?)))
+        {
+            let hint =
+                "stop the program that has it, such as your own broker, or choose another port";
+            KafkaProxy::check_port(port).map_err(|error| {
+                failed(
+                    spec,
+                    format!("cannot listen on port {port}: {error}; {hint}"),
+                    false,
+                )
+            })?;
         }
         Ok(())
     }
 
     fn needs(&self) -> &[Capability] {
-        if self.plan.apps.iter().any(AppSpec::is_container) { &[Capability::ClientContainers] } else { &[] }
+        if self.plan.apps.iter().any(AppSpec::is_container) {
+            &[Capability::ClientContainers]
+        } else {
+            &[]
+        }
     }
 
     fn set_up<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             for index in 0..self.plan.apps.len() {
                 let project = self.create_project(index, context).await?;
-                self.projects.lock().extend(project.map(|project| (index, Arc::new(project))));
+                self.projects
+                    .lock()
+                    .extend(project.map(|project| (index, Arc::new(project))));
             }
             Ok(())
         })
@@ -331,31 +526,57 @@ impl Workload for Apps<'_> {
         Box::pin(async move {
             let first = &self.plan.apps[0];
             let output = context.folder.join(OUTPUT);
-            let thread =
-                TaskThread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
-            std::fs::create_dir_all(&output)
-                .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
+            let thread = TaskThread::start("chaos-apps")
+                .map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
+            std::fs::create_dir_all(&output).map_err(|error| {
+                failed(
+                    first,
+                    format!("cannot create {}: {error}", output.display()),
+                    false,
+                )
+            })?;
             let mut apps = Vec::new();
             for index in 0..self.plan.apps.len() {
                 apps.push(self.create(index, context, &output, &thread).await?);
             }
             let witness = || Witness::new(context.cluster, context.clock);
-            let brokers = || context.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
-            let members: Vec<HostPort> =
-                brokers().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
+            let brokers = || {
+                context
+                    .cluster
+                    .nodes()
+                    .iter()
+                    .filter(|node| node.client_listener.is_some())
+            };
+            let members: Vec<HostPort> = brokers()
+                .filter(|node| !node.joins_later)
+                .filter_map(|node| node.client_listener.clone())
+                .collect();
             if self.plan.existing.is_none()
                 && let Err(reason) = witness().ready(&members).await
             {
-                self.not_ready.get_or_init(|| format!("the applications started although {reason}"));
+                self.not_ready
+                    .get_or_init(|| format!("the applications started although {reason}"));
             }
             for broker in brokers() {
-                drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone())));
+                drop(
+                    thread
+                        .runtime
+                        .spawn(witness().follow_inputs(broker.id, apps.clone())),
+                );
             }
             for app in &apps {
-                drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app))));
+                drop(
+                    thread
+                        .runtime
+                        .spawn(witness().follow_groups(Arc::clone(app))),
+                );
             }
-            let is_run_without_faults = self.plan.namespace.is_some() && self.plan.rules.is_empty() && self.plan.steps.is_empty();
-            thread.runtime.spawn(resources::sample(apps.clone(), is_run_without_faults));
+            let is_run_without_faults = self.plan.namespace.is_some()
+                && self.plan.rules.is_empty()
+                && self.plan.steps.is_empty();
+            thread
+                .runtime
+                .spawn(resources::sample(apps.clone(), is_run_without_faults));
             let finished = self.shared.drivers_finished.clone();
             let driven = apps.clone();
             thread.runtime.spawn(async move {
@@ -365,7 +586,9 @@ impl Workload for Apps<'_> {
                 }
             });
             if self.plan.existing.is_some() {
-                thread.runtime.spawn(bypass::watch(apps.clone(), self.existing_brokers(context)));
+                thread
+                    .runtime
+                    .spawn(bypass::watch(apps.clone(), self.existing_brokers(context)));
             }
             tokio::select! {
                 _ = join_all(apps.iter().map(App::start_all)) => {}
@@ -393,27 +616,48 @@ impl Workload for Apps<'_> {
     }
 
     fn describe(&self, run: &mut RunStarted) {
-        let info =
-            |spec: &AppSpec| GroupInfo { name: spec.name.clone(), engine: APP_ENGINE.to_owned(), producers: spec.count, share: None };
+        let info = |spec: &AppSpec| GroupInfo {
+            name: spec.name.clone(),
+            engine: APP_ENGINE.to_owned(),
+            producers: spec.count,
+            share: None,
+        };
         run.groups.extend(self.plan.apps.iter().map(info));
         run.warnings.extend(self.not_ready.get().cloned());
     }
 
     fn register(&self, control: &mut Control) {
         for app in self.launched() {
-            control.groups.insert(app.spec.name.clone(), Arc::clone(app) as _);
+            control
+                .groups
+                .insert(app.spec.name.clone(), Arc::clone(app) as _);
             app.wire.register(control);
         }
     }
 
-    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let thread =
-            self.thread.lock().take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
+    fn start<'a>(
+        &'a self,
+        _: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
+        let thread = self.thread.lock().take().ok_or_else(|| {
+            failed(
+                &self.plan.apps[0],
+                "it was started before it was prepared".to_owned(),
+                false,
+            )
+        });
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
         let apps = self.launched().to_vec();
         let shared = Arc::clone(&self.shared);
         let settle = self.plan.effects.settle;
-        let running = thread.map(|thread| RunningApps { apps, shared, settle, clock: context.clock.clone(), _thread: thread });
+        let running = thread.map(|thread| RunningApps {
+            apps,
+            shared,
+            settle,
+            clock: context.clock.clone(),
+            _thread: thread,
+        });
         Box::pin(async { Ok(traffic::observed(Box::new(running?), wires, context)) })
     }
 
@@ -425,7 +669,10 @@ impl Workload for Apps<'_> {
         let awaited = |app: &Arc<App>| {
             let mut tracker = app.wire.tracker();
             tracker.apply(now, Input::Awaiting(ending));
-            Some(Awaited { name: app.spec.name.clone(), until: tracker.awaited_until()? })
+            Some(Awaited {
+                name: app.spec.name.clone(),
+                until: tracker.awaited_until()?,
+            })
         };
         self.launched().iter().filter_map(awaited).collect()
     }
@@ -449,7 +696,8 @@ struct RunningApps {
 }
 
 impl GroupHandle for RunningApps {
-    /// An application has no schedule. It gets SIGTERM in the drain, after its drivers have ended and it has settled.
+    /// An application has no schedule. It gets SIGTERM in the drain, after its drivers have ended
+    /// and it has settled.
     fn stop_sending(&self, _: Moment) {}
 
     fn failed(&self) -> BoxFuture<'static, EngineError> {
@@ -465,7 +713,11 @@ impl GroupHandle for RunningApps {
                 settled = settle::settle(&self.apps, &self.clock, self.settle).await;
             }
             let grace = drain.saturating_sub(KILL_TIMEOUT);
-            let _ = tokio::time::timeout(grace + KILL_TIMEOUT * 3 / 4, join_all(self.apps.iter().map(|app| app.stop_all(grace)))).await;
+            let _ = tokio::time::timeout(
+                grace + KILL_TIMEOUT * 3 / 4,
+                join_all(self.apps.iter().map(|app| app.stop_all(grace))),
+            )
+            .await;
             settle::publish(&self.apps, settled, &self.shared);
             drop(self);
         })

@@ -12,9 +12,11 @@ use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
 use crate::ids::TopicPartition;
 
-/// After the load, the applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
+/// After the load, the applications are idle once no record has waited for this long. It covers the
+/// polling delay of log end offsets.
 const QUIET_FOR: Duration = Duration::from_millis(1_500);
-/// An application that feeds another is never idle. This long after the load, it is enough that no old record is waiting.
+/// An application that feeds another is never idle. This long after the load, it is enough that no
+/// old record is waiting.
 const BUSY_FOR: Duration = Duration::from_secs(12);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -51,7 +53,10 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
         let is_quiet = now.since(busy_at) >= QUIET_FOR;
         if is_quiet || waited >= within || (waited >= BUSY_FOR && !is_busy(Some(waited / 2))) {
             let settled = |(app, ends): (&Arc<App>, _)| Settled {
-                reading: AppProgress { behind: app.wire.tracker().behind(now, waited / 2), ..AppProgress::default() },
+                reading: AppProgress {
+                    behind: app.wire.tracker().behind(now, waited / 2),
+                    ..AppProgress::default()
+                },
                 load_end_offsets: if is_quiet { BTreeMap::new() } else { ends },
             };
             return apps.iter().zip(ends).map(settled).collect();
@@ -60,15 +65,30 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
     }
 }
 
-/// Publishes the final positions. Call it after the applications have exited, so that their last commits are included.
+/// Publishes the final positions. Call it after the applications have exited, so that their last
+/// commits are included.
 pub(super) fn publish(apps: &[Arc<App>], settled: Vec<Settled>, shared: &SharedState) {
-    for (app, Settled { mut reading, load_end_offsets }) in apps.iter().zip(settled) {
+    for (
+        app,
+        Settled {
+            mut reading,
+            load_end_offsets,
+        },
+    ) in apps.iter().zip(settled)
+    {
         reading.positions = app.wire.tracker().positions();
         reading.outputs = app.wire.tracker().outputs();
-        for (position, end) in reading.positions.iter_mut().filter_map(|(name, position)| Some((position, *load_end_offsets.get(name)?))) {
+        for (position, end) in reading
+            .positions
+            .iter_mut()
+            .filter_map(|(name, position)| Some((position, *load_end_offsets.get(name)?)))
+        {
             position.committed = position.committed.min(Some(end));
             position.fetched = position.fetched.min(end);
         }
-        shared.readings.lock().insert(app.spec.name.clone(), reading);
+        shared
+            .readings
+            .lock()
+            .insert(app.spec.name.clone(), reading);
     }
 }

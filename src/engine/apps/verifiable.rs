@@ -18,9 +18,17 @@ const NAME_STARTS: [&str; 2] = ["\"producer_send_", "\"records_consumed\""];
 #[derive(Debug, PartialEq, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case")]
 enum VerifiableEvent {
-    ProducerSendSuccess { topic: TopicName, value: Option<String> },
-    ProducerSendError { topic: TopicName, value: Option<String> },
-    RecordsConsumed { partitions: Vec<Consumed> },
+    ProducerSendSuccess {
+        topic: TopicName,
+        value: Option<String>,
+    },
+    ProducerSendError {
+        topic: TopicName,
+        value: Option<String>,
+    },
+    RecordsConsumed {
+        partitions: Vec<Consumed>,
+    },
 }
 
 #[derive(Debug, PartialEq, Deserialize)]
@@ -37,7 +45,8 @@ fn parse(line: &str, namespace: &NamespaceSpec) -> Option<VerifiableEvent> {
     let mut event = serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()?;
     let qualify = |topic: &mut TopicName| *topic = namespace.qualified(topic.as_str());
     match &mut event {
-        VerifiableEvent::ProducerSendSuccess { topic, .. } | VerifiableEvent::ProducerSendError { topic, .. } => qualify(topic),
+        VerifiableEvent::ProducerSendSuccess { topic, .. }
+        | VerifiableEvent::ProducerSendError { topic, .. } => qualify(topic),
         VerifiableEvent::RecordsConsumed { partitions } => {
             for partition in partitions.iter_mut() {
                 qualify(&mut partition.topic);
@@ -49,20 +58,37 @@ fn parse(line: &str, namespace: &NamespaceSpec) -> Option<VerifiableEvent> {
 
 /// Whether a line is routine, and so does not help to explain a crash.
 pub(super) fn is_event(line: &str) -> bool {
-    line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
+    line.starts_with('{')
+        && ["\"producer_send_success\"", "\"records_consumed\""]
+            .iter()
+            .any(|name| line.contains(name))
 }
 
-/// The lines that can be events. Parsing every line of JSON would hold up a process that logs a lot.
+/// The lines that can be events. Parsing every line of JSON would hold up a process that logs a
+/// lot.
 fn event_lines(lines: &[u8]) -> Vec<&[u8]> {
-    let has_name = |text: &[u8]| NAME_STARTS.iter().any(|name| memmem::find(text, name.as_bytes()).is_some());
+    let has_name = |text: &[u8]| {
+        NAME_STARTS
+            .iter()
+            .any(|name| memmem::find(text, name.as_bytes()).is_some())
+    };
     if !has_name(lines) {
         return Vec::new();
     }
-    lines.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"{") && has_name(line)).collect()
+    lines
+        .split(|byte| *byte == b'\n')
+        .filter(|line| line.starts_with(b"{") && has_name(line))
+        .collect()
 }
 
-/// Counts the events in whole lines of standard output. Returns false if one of them was cut, and so could not be counted.
-pub(super) fn read(lines: &[u8], namespace: &NamespaceSpec, (at, instance): (Moment, u32), wire: &Wire) -> bool {
+/// Counts the events in whole lines of standard output. Returns false if one of them was cut, and
+/// so could not be counted.
+pub(super) fn read(
+    lines: &[u8],
+    namespace: &NamespaceSpec,
+    (at, instance): (Moment, u32),
+    wire: &Wire,
+) -> bool {
     let mut is_complete = true;
     for line in event_lines(lines) {
         match parse(&String::from_utf8_lossy(line), namespace) {
@@ -75,13 +101,32 @@ pub(super) fn read(lines: &[u8], namespace: &NamespaceSpec, (at, instance): (Mom
 
 fn count(event: VerifiableEvent, (at, instance): (Moment, u32), wire: &Wire) {
     match event {
-        VerifiableEvent::ProducerSendSuccess { topic, value } => wire.tracker().report(at, instance, (topic, value.as_deref()), true),
-        VerifiableEvent::ProducerSendError { topic, value } => wire.tracker().report(at, instance, (topic, value.as_deref()), false),
+        VerifiableEvent::ProducerSendSuccess { topic, value } => {
+            wire.tracker()
+                .report(at, instance, (topic, value.as_deref()), true)
+        }
+        VerifiableEvent::ProducerSendError { topic, value } => {
+            wire.tracker()
+                .report(at, instance, (topic, value.as_deref()), false)
+        }
         VerifiableEvent::RecordsConsumed { partitions } => {
-            let is_plausible = |one: &Consumed| one.max_offset.checked_sub(one.min_offset).is_some_and(|span| span < RANGE_MAX);
-            for Consumed { topic, partition, min_offset, max_offset } in partitions.into_iter().filter(is_plausible) {
+            let is_plausible = |one: &Consumed| {
+                one.max_offset
+                    .checked_sub(one.min_offset)
+                    .is_some_and(|span| span < RANGE_MAX)
+            };
+            for Consumed {
+                topic,
+                partition,
+                min_offset,
+                max_offset,
+            } in partitions.into_iter().filter(is_plausible)
+            {
                 if let Some(claims) = &mut wire.tracker().claims {
-                    claims.consumed(TopicPartition { topic, partition }, min_offset..max_offset.saturating_add(1));
+                    claims.consumed(
+                        TopicPartition { topic, partition },
+                        min_offset..max_offset.saturating_add(1),
+                    );
                 }
             }
         }
@@ -96,15 +141,37 @@ mod tests {
     fn only_the_events_of_the_verifiable_clients_are_read() {
         let own = NamespaceSpec::with_prefix("own-");
         let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
-        assert_eq!(parse(sent, &own), Some(VerifiableEvent::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
-        let read =
-            r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
-        let partitions = vec![Consumed { topic: "own-t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
-        assert_eq!(parse(read, &own), Some(VerifiableEvent::RecordsConsumed { partitions }));
+        assert_eq!(
+            parse(sent, &own),
+            Some(VerifiableEvent::ProducerSendSuccess {
+                topic: "own-t".into(),
+                value: Some("7".to_owned())
+            })
+        );
+        let read = r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
+        let partitions = vec![Consumed {
+            topic: "own-t".into(),
+            partition: PartitionIndex(1),
+            min_offset: 4,
+            max_offset: 5,
+        }];
+        assert_eq!(
+            parse(read, &own),
+            Some(VerifiableEvent::RecordsConsumed { partitions })
+        );
         let failed = r#"{"name": "producer_send_error", "topic": "t", "value": "8"}"#;
         let lines = format!("started\n{sent}\n{{\"name\":\"shop\"}}\n{read}\n{failed}\n");
-        assert_eq!(event_lines(lines.as_bytes()), [sent, read, failed].map(str::as_bytes));
-        for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
+        assert_eq!(
+            event_lines(lines.as_bytes()),
+            [sent, read, failed].map(str::as_bytes)
+        );
+        for line in [
+            "",
+            "started",
+            "{",
+            r#"{"name":"startup_complete"}"#,
+            r#"{"level":"info"}"#,
+        ] {
             assert_eq!(parse(line, &own), None, "{line}");
         }
     }

@@ -20,19 +20,45 @@ const PAUSE_PER_POLL: u32 = 4;
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// This end of every partition. `None` unless all of them are known.
-pub(super) async fn offsets(admin: &Admin, brokers: &[(BrokerId, HostPort)], topics: &[TopicName], end: End) -> Option<Offsets> {
+pub(super) async fn offsets(
+    admin: &Admin,
+    brokers: &[(BrokerId, HostPort)],
+    topics: &[TopicName],
+    end: End,
+) -> Option<Offsets> {
     let view = admin.metadata(Some(topics)).await.ok()?;
     let mut partitions = Vec::new();
     for name in topics {
         let of_topic = view.topic(name)?.partitions.iter();
-        partitions.extend(of_topic.map(|seen| (seen.leader, TopicPartition { topic: name.clone(), partition: seen.partition })));
+        partitions.extend(of_topic.map(|seen| {
+            (
+                seen.leader,
+                TopicPartition {
+                    topic: name.clone(),
+                    partition: seen.partition,
+                },
+            )
+        }));
     }
     let of_leader = async |(node, listener): &(BrokerId, HostPort)| {
-        let led = partitions.iter().filter(|(leader, _)| *leader == Some(*node)).map(|(_, partition)| (partition.clone(), None));
-        admin.ends_of(listener, end, &Vec::from_iter(led)).await.unwrap_or_default()
+        let led = partitions
+            .iter()
+            .filter(|(leader, _)| *leader == Some(*node))
+            .map(|(_, partition)| (partition.clone(), None));
+        admin
+            .ends_of(listener, end, &Vec::from_iter(led))
+            .await
+            .unwrap_or_default()
     };
-    let found: Offsets = join_all(brokers.iter().map(of_leader)).await.into_iter().flatten().collect_tree();
-    partitions.iter().all(|(_, partition)| found.contains_key(partition)).then_some(found)
+    let found: Offsets = join_all(brokers.iter().map(of_leader))
+        .await
+        .into_iter()
+        .flatten()
+        .collect_tree();
+    partitions
+        .iter()
+        .all(|(_, partition)| found.contains_key(partition))
+        .then_some(found)
 }
 
 fn sum(offsets: &Offsets) -> u64 {
@@ -40,15 +66,29 @@ fn sum(offsets: &Offsets) -> u64 {
 }
 
 pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
-    let ConsumerState { spec, brokers, context, metrics, .. } = &*consumer;
+    let ConsumerState {
+        spec,
+        brokers,
+        context,
+        metrics,
+        ..
+    } = &*consumer;
     let clock = &context.clock;
     let name = || spec.name.clone();
-    let admin = Admin::new(context.bootstrap.clone(), context.security.named(&spec.name), clock.clone()).with_retry_timeout(Duration::ZERO);
+    let admin = Admin::new(
+        context.bootstrap.clone(),
+        context.security.named(&spec.name),
+        clock.clone(),
+    )
+    .with_retry_timeout(Duration::ZERO);
     // The sum of the high watermarks, and the time of the next poll.
     let poll = async || {
         let began = clock.now();
         let ends = offsets(&admin, brokers, &spec.topics, End::HighWatermark).await;
-        (ends.as_ref().map(sum), clock.now() + POLL_INTERVAL.max(clock.now().since(began) * PAUSE_PER_POLL))
+        (
+            ends.as_ref().map(sum),
+            clock.now() + POLL_INTERVAL.max(clock.now().since(began) * PAUSE_PER_POLL),
+        )
     };
     clock.sleep_until(Some(context.load_start)).await;
     let first = sum(&consumer.starts);
@@ -59,7 +99,14 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
         }
     };
     let began = clock.now();
-    context.events.emit(began, LoadEvent::BacklogStarted { consumer: name(), records: end - first }.into_event());
+    context.events.emit(
+        began,
+        LoadEvent::BacklogStarted {
+            consumer: name(),
+            records: end - first,
+        }
+        .into_event(),
+    );
     consumer.begin.cancel();
     while consumer.position() < end * u64::from(consumer.spec.fan_out) {
         if clock.now() >= next_poll {
@@ -71,5 +118,13 @@ pub(super) async fn follow(consumer: Arc<ConsumerState>, records: u64) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     let (records, bytes) = metrics.totals();
-    context.events.emit(metrics.last_arrival().max(began), LoadEvent::BacklogDrained { consumer: name(), records, bytes }.into_event());
+    context.events.emit(
+        metrics.last_arrival().max(began),
+        LoadEvent::BacklogDrained {
+            consumer: name(),
+            records,
+            bytes,
+        }
+        .into_event(),
+    );
 }

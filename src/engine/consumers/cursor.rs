@@ -1,4 +1,5 @@
-//! A consumer's offset in one partition and the leader epochs that it has read, used to find where a truncated log diverges.
+//! A consumer's offset in one partition and the leader epochs that it has read, used to find where
+//! a truncated log diverges.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,10 @@ pub(super) struct Cursor {
 
 impl Cursor {
     pub(super) fn at(offset: i64) -> Self {
-        Self { offset, ..Self::default() }
+        Self {
+            offset,
+            ..Self::default()
+        }
     }
 
     pub(super) fn last_epoch(&self) -> Option<LeaderEpoch> {
@@ -32,14 +36,20 @@ impl Cursor {
         self.offset = self.offset.max(next_offset);
     }
 
-    /// Moves back to the end of the leader's epoch, in its log or in the records read, whichever is lower.
+    /// Moves back to the end of the leader's epoch, in its log or in the records read, whichever is
+    /// lower.
     pub(super) fn rewind(&mut self, divergence: Divergence) {
-        let own_end = self.epochs.iter().find(|(epoch, _)| **epoch > divergence.epoch).map_or(self.offset, |(_, start)| *start);
+        let own_end = self
+            .epochs
+            .iter()
+            .find(|(epoch, _)| **epoch > divergence.epoch)
+            .map_or(self.offset, |(_, start)| *start);
         self.offset = own_end.min(divergence.end_offset);
         self.epochs.retain(|_, start| *start < self.offset);
     }
 
-    /// Moves an offset that is out of range to the nearer end of the log, where the epoch is unknown.
+    /// Moves an offset that is out of range to the nearer end of the log, where the epoch is
+    /// unknown.
     pub(super) fn reset(&mut self, start: i64, end: i64) {
         self.offset = self.offset.min(end).max(start);
         self.epochs.clear();

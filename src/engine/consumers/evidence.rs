@@ -42,7 +42,11 @@ pub(super) struct InFlight<'a> {
 
 impl SharedEvidence {
     pub(super) fn of<'a>(&'a self, node: BrokerId, clock: &'a Clock) -> BrokerEvidence<'a> {
-        BrokerEvidence { evidence: self, clock, node }
+        BrokerEvidence {
+            evidence: self,
+            clock,
+            node,
+        }
     }
 
     pub(in crate::engine) fn add_all(&self, all: impl IntoIterator<Item = Observation>) {
@@ -50,9 +54,24 @@ impl SharedEvidence {
     }
 
     pub(super) fn take(&self, name: &str, second: i64, now: Moment) -> Option<Evidence> {
-        let State { observed, in_flight, .. } = &mut *self.0.lock();
-        for (node, api, sent_at) in in_flight.values().filter(|(.., sent_at)| now.since(*sent_at) >= WAITING_AFTER) {
-            observed.add(Signal::Waiting { api: Some(*api as i16) }, Some(*node), 1, now.since(*sent_at), String::new);
+        let State {
+            observed,
+            in_flight,
+            ..
+        } = &mut *self.0.lock();
+        for (node, api, sent_at) in in_flight
+            .values()
+            .filter(|(.., sent_at)| now.since(*sent_at) >= WAITING_AFTER)
+        {
+            observed.add(
+                Signal::Waiting {
+                    api: Some(*api as i16),
+                },
+                Some(*node),
+                1,
+                now.since(*sent_at),
+                String::new,
+            );
         }
         observed.take(Source::Client(name.to_owned()), second)
     }
@@ -60,29 +79,65 @@ impl SharedEvidence {
 
 impl<'a> BrokerEvidence<'a> {
     /// Connects if necessary. The caller then sends one request.
-    pub(super) async fn begin(self, api: ApiKey, caller: &mut Caller) -> Result<InFlight<'a>, AdminError> {
-        caller.connect().await.inspect_err(|error| self.connection_failed(error, false))?;
+    pub(super) async fn begin(
+        self,
+        api: ApiKey,
+        caller: &mut Caller,
+    ) -> Result<InFlight<'a>, AdminError> {
+        caller
+            .connect()
+            .await
+            .inspect_err(|error| self.connection_failed(error, false))?;
         let mut state = self.evidence.0.lock();
         let sent_at = self.clock.now();
         state.requests += 1;
         let number = state.requests;
         state.in_flight.insert(number, (self.node, api, sent_at));
-        Ok(InFlight { broker: self, number, api, sent_at })
+        Ok(InFlight {
+            broker: self,
+            number,
+            api,
+            sent_at,
+        })
     }
 
     pub(super) fn error(self, api: ApiKey, code: ErrorCode) {
-        self.add(Signal::Error { api: Some(api as i16), code: code.0 }, 1, Duration::ZERO, String::new);
+        self.add(
+            Signal::Error {
+                api: Some(api as i16),
+                code: code.0,
+            },
+            1,
+            Duration::ZERO,
+            String::new,
+        );
     }
 
     pub(super) fn errors_in(self, view: &ClusterView) {
-        let of_partitions = view.topics.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.error);
-        for code in view.topics.iter().filter_map(|topic| topic.error).chain(of_partitions) {
+        let of_partitions = view
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .filter_map(|partition| partition.error);
+        for code in view
+            .topics
+            .iter()
+            .filter_map(|topic| topic.error)
+            .chain(of_partitions)
+        {
             self.error(ApiKey::Metadata, code);
         }
     }
 
     pub(super) fn throttled(self, api: ApiKey, time: Duration) {
-        self.add(Signal::Throttled { api: Some(api as i16) }, u64::from(!time.is_zero()), time, String::new);
+        self.add(
+            Signal::Throttled {
+                api: Some(api as i16),
+            },
+            u64::from(!time.is_zero()),
+            time,
+            String::new,
+        );
     }
 
     fn connection_failed(self, error: &AdminError, was_connected: bool) {
@@ -94,7 +149,11 @@ impl<'a> BrokerEvidence<'a> {
     }
 
     fn add(self, signal: Signal, count: u64, longest: Duration, text: impl FnOnce() -> String) {
-        self.evidence.0.lock().observed.add(signal, Some(self.node), count, longest, text);
+        self.evidence
+            .0
+            .lock()
+            .observed
+            .add(signal, Some(self.node), count, longest, text);
     }
 }
 
@@ -104,7 +163,12 @@ impl InFlight<'_> {
         match &result {
             Err(error @ AdminError::Rpc(_)) => broker.connection_failed(error, true),
             other => {
-                responded(&mut broker.evidence.0.lock().observed, self.api, broker.node, broker.clock.now().since(self.sent_at));
+                responded(
+                    &mut broker.evidence.0.lock().observed,
+                    self.api,
+                    broker.node,
+                    broker.clock.now().since(self.sent_at),
+                );
                 if let Some(code) = other.as_ref().err().and_then(AdminError::code) {
                     broker.error(self.api, code);
                 }
@@ -126,7 +190,9 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-    use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition};
+    use kafka_protocol::messages::metadata_response::{
+        MetadataResponseBroker, MetadataResponsePartition,
+    };
     use kafka_protocol::messages::{FetchResponse, MetadataResponse, TopicName};
 
     use super::*;
@@ -142,18 +208,30 @@ mod tests {
     /// The first Fetch is throttled, the second has an error, and the others get no response.
     fn reply(call: &Call, fetches: &AtomicU32) -> Reply {
         match call.api {
-            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&[(ApiKey::Metadata, 9, 9), (ApiKey::Fetch, 12, 12)])),
+            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&[
+                (ApiKey::Metadata, 9, 9),
+                (ApiKey::Fetch, 12, 12),
+            ])),
             ApiKey::Metadata => {
                 let partition = MetadataResponsePartition::default().with_leader_id(1.into());
                 let topic = messages::topic("orders").with_partitions(vec![partition]);
-                let broker = MetadataResponseBroker::default().with_node_id(1.into()).with_host("127.0.0.1".into()).with_port(1);
-                call.reply(&MetadataResponse::default().with_brokers(vec![broker]).with_topics(vec![topic]))
+                let broker = MetadataResponseBroker::default()
+                    .with_node_id(1.into())
+                    .with_host("127.0.0.1".into())
+                    .with_port(1);
+                call.reply(
+                    &MetadataResponse::default()
+                        .with_brokers(vec![broker])
+                        .with_topics(vec![topic]),
+                )
             }
             _ => match fetches.fetch_add(1, Ordering::Relaxed) {
                 0 => call.reply(&FetchResponse::default().with_throttle_time_ms(700)),
                 1 => {
                     let partitions = vec![PartitionData::default().with_error_code(29)];
-                    let topic = FetchableTopicResponse::default().with_topic(TopicName("orders".into())).with_partitions(partitions);
+                    let topic = FetchableTopicResponse::default()
+                        .with_topic(TopicName("orders".into()))
+                        .with_partitions(partitions);
                     call.reply(&FetchResponse::default().with_responses(vec![topic]))
                 }
                 _ => Reply::silence(),
@@ -170,7 +248,10 @@ mod tests {
         // A bound socket that does not listen refuses connections.
         let closed = tokio::net::TcpSocket::new_v4().unwrap();
         closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let brokers: [(BrokerId, HostPort); 2] = [(BrokerId(1), broker.address.into()), (BrokerId(2), closed.local_addr().unwrap().into())];
+        let brokers: [(BrokerId, HostPort); 2] = [
+            (BrokerId(1), broker.address.into()),
+            (BrokerId(2), closed.local_addr().unwrap().into()),
+        ];
         let clock = Clock::real();
         let (sink, mut source) = channel::channel(clock.now(), 0, 256);
         let context = fixtures::context(&clock, clock.now(), sink);
@@ -182,16 +263,54 @@ mod tests {
         Box::new(handle).finish(Duration::ZERO).await;
         let all = sum_of(std::iter::from_fn(|| source.try_next()), "c");
         let find = |signal: Signal, node| {
-            let found = all.iter().find(|one| one.signal == signal && one.node == Some(BrokerId(node)));
+            let found = all
+                .iter()
+                .find(|one| one.signal == signal && one.node == Some(BrokerId(node)));
             found.unwrap_or_else(|| panic!("no {signal:?} in {all:?}"))
         };
         let api = Some(ApiKey::Fetch as i16);
         assert_eq!(find(Signal::Responses { api }, 1).count, 2);
-        assert_eq!((find(Signal::Throttled { api }, 1).count, find(Signal::Throttled { api }, 1).max_us), (1, 700_000));
+        assert_eq!(
+            (
+                find(Signal::Throttled { api }, 1).count,
+                find(Signal::Throttled { api }, 1).max_us
+            ),
+            (1, 700_000)
+        );
         assert_eq!(find(Signal::Error { api, code: 29 }, 1).count, 1);
-        assert!((9_000_000..=10_000_000).contains(&find(Signal::Waiting { api }, 1).max_us), "{all:?}");
-        assert!(find(Signal::Failed { stage: Stage::Timeout }, 1).text.ends_with("did not respond to Fetch within 10s"));
-        assert!(find(Signal::Failed { stage: Stage::Connect }, 2).text.contains("refused"));
-        assert!(find(Signal::Responses { api: Some(ApiKey::Metadata as i16) }, 1).count > 1);
+        assert!(
+            (9_000_000..=10_000_000).contains(&find(Signal::Waiting { api }, 1).max_us),
+            "{all:?}"
+        );
+        assert!(
+            find(
+                Signal::Failed {
+                    stage: Stage::Timeout
+                },
+                1
+            )
+            .text
+            .ends_with("did not respond to Fetch within 10s")
+        );
+        assert!(
+            find(
+                Signal::Failed {
+                    stage: Stage::Connect
+                },
+                2
+            )
+            .text
+            .contains("refused")
+        );
+        assert!(
+            find(
+                Signal::Responses {
+                    api: Some(ApiKey::Metadata as i16)
+                },
+                1
+            )
+            .count
+                > 1
+        );
     }
 }

@@ -51,7 +51,10 @@ impl SharedMetrics {
         metrics.counts.records += records;
         metrics.counts.undated += arrival.undated;
         metrics.counts.bytes += bytes;
-        metrics.totals = (metrics.totals.0 + records, metrics.totals.1 + arrival.value_bytes);
+        metrics.totals = (
+            metrics.totals.0 + records,
+            metrics.totals.1 + arrival.value_bytes,
+        );
         if records > 0 {
             metrics.last_arrival = at;
         }
@@ -91,7 +94,13 @@ impl SharedMetrics {
     }
 
     pub(super) fn error(&self, kind: &str) {
-        *self.0.lock().counts.errors.entry(kind.to_owned()).or_default() += 1;
+        *self
+            .0
+            .lock()
+            .counts
+            .errors
+            .entry(kind.to_owned())
+            .or_default() += 1;
     }
 
     pub(super) fn last_arrival(&self) -> Moment {
@@ -115,14 +124,28 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
         counts.second = second;
         counts.behind = consumer.metrics.reported_position().1;
         for (behind, without_leader) in consumer.positions.iter().map(Positions::lag) {
-            counts.behind = counts.behind.into_iter().chain(behind).reduce(|sum, more| sum + more);
+            counts.behind = counts
+                .behind
+                .into_iter()
+                .chain(behind)
+                .reduce(|sum, more| sum + more);
             counts.without_leader = counts.without_leader.max(without_leader);
         }
         let events = &consumer.context.events;
         let throttle_ms = std::mem::take(&mut consumer.metrics.0.lock().throttle_ms);
         if consumer.context.is_load_test || throttle_ms > 0 {
-            let last_arrival_us = (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));
-            events.emit(at, LoadEvent::Fetch { consumer: counts.group.clone(), second, throttle_ms, last_arrival_us }.into_event());
+            let last_arrival_us =
+                (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));
+            events.emit(
+                at,
+                LoadEvent::Fetch {
+                    consumer: counts.group.clone(),
+                    second,
+                    throttle_ms,
+                    last_arrival_us,
+                }
+                .into_event(),
+            );
         }
         if let Some(evidence) = consumer.evidence.take(&consumer.spec.name, second, at) {
             events.emit(at, evidence.into_event());

@@ -1,4 +1,5 @@
-//! Consumers that read whole topics and measure end-to-end latency, from a record's due time to its arrival.
+//! Consumers that read whole topics and measure end-to-end latency, from a record's due time to its
+//! arrival.
 //!
 //! ```text
 //! start -> one thread for all consumers, so that decoding does not delay the producers
@@ -9,8 +10,8 @@
 //!            \-> reporter (one per consumer): emits the metrics as an event once a second
 //! ```
 //!
-//! Except in share groups, they assign their own partitions and commit nothing, so only the brokers and links contribute to the latency.
-//! `audit` checks that all records arrive.
+//! Except in share groups, they assign their own partitions and commit nothing, so only the brokers
+//! and links contribute to the latency. `audit` checks that all records arrive.
 
 mod backlog;
 mod cursor;
@@ -65,14 +66,25 @@ pub(super) struct ConsumerState {
 }
 
 impl ConsumerState {
-    fn new(spec: &ConsumerSpec, starts: Offsets, brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Self {
+    fn new(
+        spec: &ConsumerSpec,
+        starts: Offsets,
+        brokers: &[(BrokerId, HostPort)],
+        context: &EngineContext,
+    ) -> Self {
         let starts = Arc::new(starts);
-        let copies = if spec.engine == ConsumerEngine::Native { spec.fan_out } else { 0 };
+        let copies = if spec.engine == ConsumerEngine::Native {
+            spec.fan_out
+        } else {
+            0
+        };
         Self {
             spec: spec.clone(),
             brokers: brokers.to_vec(),
             context: context.clone(),
-            positions: (0..copies).map(|_| Positions::starting_at(Arc::clone(&starts))).collect(),
+            positions: (0..copies)
+                .map(|_| Positions::starting_at(Arc::clone(&starts)))
+                .collect(),
             starts,
             has_producers: true,
             metrics: SharedMetrics::default(),
@@ -89,7 +101,10 @@ impl ConsumerState {
         context: &EngineContext,
     ) -> Arc<Self> {
         let state = Self::new(spec, starts, brokers, context);
-        Arc::new(Self { has_producers: plan.has_writers(), ..state })
+        Arc::new(Self {
+            has_producers: plan.has_writers(),
+            ..state
+        })
     }
 
     /// The sum of the positions of all its clients.
@@ -108,22 +123,35 @@ pub fn start(
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
     let state = |group| Arc::new(ConsumerState::new(group, Offsets::new(), brokers, context));
-    work(groups.iter().map(state).collect()).start(THREAD, groups.first().map_or("", |group| &group.name), context)
+    work(groups.iter().map(state).collect()).start(
+        THREAD,
+        groups.first().map_or("", |group| &group.name),
+        context,
+    )
 }
 
 pub(super) fn work(consumers: Vec<Arc<ConsumerState>>) -> Work {
     let mut work = Work::new();
     for consumer in &consumers {
         for copy in 0..consumer.positions.len() {
-            work.clients.push(Box::pin(read::refresh_metadata(Arc::clone(consumer), copy)));
+            work.clients
+                .push(Box::pin(read::refresh_metadata(Arc::clone(consumer), copy)));
             for client in 0..consumer.spec.count as usize {
                 for (node, listener) in &consumer.brokers {
-                    work.clients.push(Box::pin(read::read(Arc::clone(consumer), copy, client, *node, listener.clone())));
+                    work.clients.push(Box::pin(read::read(
+                        Arc::clone(consumer),
+                        copy,
+                        client,
+                        *node,
+                        listener.clone(),
+                    )));
                 }
             }
         }
         match consumer.spec.backlog_records {
-            Some(records) => work.clients.push(Box::pin(backlog::follow(Arc::clone(consumer), records))),
+            Some(records) => work
+                .clients
+                .push(Box::pin(backlog::follow(Arc::clone(consumer), records))),
             None => consumer.begin.cancel(),
         }
         work.reporters.push(metrics::reporter(Arc::clone(consumer)));
@@ -136,13 +164,22 @@ pub(super) fn work(consumers: Vec<Arc<ConsumerState>>) -> Work {
 /// Waits until no consumer has received a record for `QUIET`.
 async fn all_quiet(consumers: &[Arc<ConsumerState>]) {
     loop {
-        let last = consumers.iter().map(|consumer| consumer.metrics.last_arrival()).max().unwrap_or(Moment(0));
-        let Some(consumer) = consumers.first() else { return };
+        let last = consumers
+            .iter()
+            .map(|consumer| consumer.metrics.last_arrival())
+            .max()
+            .unwrap_or(Moment(0));
+        let Some(consumer) = consumers.first() else {
+            return;
+        };
         let clock = &consumer.context.clock;
         // Idle time before this call does not count, because records may still be in flight.
         let quiet_at = last.max(clock.now()) + QUIET;
         tokio::time::sleep_until(clock.instant_of(quiet_at)).await;
-        if consumers.iter().all(|consumer| consumer.metrics.last_arrival() <= last) {
+        if consumers
+            .iter()
+            .all(|consumer| consumer.metrics.last_arrival() <= last)
+        {
             return;
         }
     }

@@ -19,7 +19,11 @@ use crate::model::ConsumerSpec;
 
 /// Request timeout of a Fetch, which the leader may hold for half a second.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 1 << 20, bytes: 8 << 20, wait: Duration::from_millis(500) };
+const BOUNDS: FetchBounds = FetchBounds {
+    partition_bytes: 1 << 20,
+    bytes: 8 << 20,
+    wait: Duration::from_millis(500),
+};
 /// Metadata refresh intervals: normally, and while a leader is missing.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const REFRESH_BACKOFF: Duration = Duration::from_millis(50);
@@ -28,27 +32,48 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const THROTTLE_REPORT_INTERVAL: Duration = Duration::from_millis(500);
 const OFFSET_OUT_OF_RANGE: ErrorCode = ErrorCode(1);
 
-/// Refreshes metadata until it is dropped. Brokers are queried in turn, so an isolated one cannot mislead the consumer for long.
+/// Refreshes metadata until it is dropped. Brokers are queried in turn, so an isolated one cannot
+/// mislead the consumer for long.
 pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>, copy: usize) {
     let positions = &consumer.positions[copy];
-    let ConsumerState { spec, context, evidence, .. } = &*consumer;
+    let ConsumerState {
+        spec,
+        context,
+        evidence,
+        ..
+    } = &*consumer;
     let connect = |(node, listener): &(BrokerId, HostPort)| {
         let identity = context.security.named(&spec.name);
         (
             evidence.of(*node, &context.clock),
-            Caller::new(listener.clone(), identity, REFRESH_TIMEOUT, context.clock.clone(), Traffic::default()),
+            Caller::new(
+                listener.clone(),
+                identity,
+                REFRESH_TIMEOUT,
+                context.clock.clone(),
+                Traffic::default(),
+            ),
         )
     };
     let mut brokers = Vec::from_iter(consumer.brokers.iter().map(connect));
     for turn in (0..brokers.len()).cycle() {
         let (broker, caller) = &mut brokers[turn];
         if let Ok(request) = broker.begin(ApiKey::Metadata, caller).await
-            && let Ok(view) = request.end(caller.metadata(&spec.topics).await.and_then(|response| response.read()))
+            && let Ok(view) = request.end(
+                caller
+                    .metadata(&spec.topics)
+                    .await
+                    .and_then(|response| response.read()),
+            )
         {
             broker.errors_in(&view);
             positions.apply_metadata(&view, &spec.topics);
         }
-        let pause = if positions.needs_refresh() { REFRESH_BACKOFF } else { REFRESH_INTERVAL };
+        let pause = if positions.needs_refresh() {
+            REFRESH_BACKOFF
+        } else {
+            REFRESH_INTERVAL
+        };
         let invalidated = async {
             positions.invalidated.notified().await;
             tokio::time::sleep(REFRESH_BACKOFF).await;
@@ -60,25 +85,58 @@ pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>, copy: usize) 
 /// The limits of a Fetch request, and the bytes that it waits for.
 fn bounds(spec: &ConsumerSpec) -> (FetchBounds, i32) {
     // The plan's checks have rejected other values.
-    let property = |name: &str| spec.config.get(name).and_then(|value| value.parse::<i32>().ok());
+    let property = |name: &str| {
+        spec.config
+            .get(name)
+            .and_then(|value| value.parse::<i32>().ok())
+    };
     let bounds = FetchBounds {
         partition_bytes: property("max.partition.fetch.bytes").unwrap_or(BOUNDS.partition_bytes),
         bytes: property("fetch.max.bytes").unwrap_or(BOUNDS.bytes),
-        wait: property("fetch.max.wait.ms").map_or(BOUNDS.wait, |ms| Duration::from_millis(ms.unsigned_abs().into())),
+        wait: property("fetch.max.wait.ms").map_or(BOUNDS.wait, |ms| {
+            Duration::from_millis(ms.unsigned_abs().into())
+        }),
     };
     (bounds, property("fetch.min.bytes").unwrap_or(1))
 }
 
 /// Fetches one client's share of the partitions that a broker leads, until it is dropped.
-pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usize, node: BrokerId, listener: HostPort) {
-    let ConsumerState { spec, context, metrics, .. } = &*consumer;
+pub(super) async fn read(
+    consumer: Arc<ConsumerState>,
+    copy: usize,
+    client: usize,
+    node: BrokerId,
+    listener: HostPort,
+) {
+    let ConsumerState {
+        spec,
+        context,
+        metrics,
+        ..
+    } = &*consumer;
     let clients = spec.count as usize;
-    let id = if spec.clients() == 1 { spec.name.clone() } else { format!("{}-{}", spec.name, copy * clients + client) };
+    let id = if spec.clients() == 1 {
+        spec.name.clone()
+    } else {
+        format!("{}-{}", spec.name, copy * clients + client)
+    };
     let (bounds, min_bytes) = bounds(spec);
     let timeout = FETCH_TIMEOUT + bounds.wait.saturating_sub(BOUNDS.wait);
-    let caller = Caller::new(listener, context.security.named(&id), timeout, context.clock.clone(), Traffic::default());
+    let caller = Caller::new(
+        listener,
+        context.security.named(&id),
+        timeout,
+        context.clock.clone(),
+        Traffic::default(),
+    );
     let broker = consumer.evidence.of(node, &context.clock);
-    let mut reader = Reader { consumer: &consumer, positions: &consumer.positions[copy], broker, caller, received: Received::default() };
+    let mut reader = Reader {
+        consumer: &consumer,
+        positions: &consumer.positions[copy],
+        broker,
+        caller,
+        received: Received::default(),
+    };
     let positions = reader.positions;
     consumer.begin.cancelled().await;
     for turn in 0_usize.. {
@@ -91,7 +149,9 @@ pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usiz
         }
         let from: Vec<FetchPosition> = requested.iter().map(|(_, from)| from.clone()).collect();
         let response = match broker.begin(ApiKey::Fetch, &mut reader.caller).await {
-            Ok(request) => request.end(reader.caller.fetch_at_least(min_bytes, &from, bounds).await),
+            Ok(request) => {
+                request.end(reader.caller.fetch_at_least(min_bytes, &from, bounds).await)
+            }
             Err(error) => Err(error),
         };
         match response {
@@ -103,17 +163,29 @@ pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usiz
                 }
                 for ((key, from), (fetched, divergence)) in requested.iter().zip(fetched) {
                     match divergence {
-                        Some(divergence) => reader.seek(key, from, fetched.high_watermark, |cursor| cursor.rewind(divergence)),
+                        Some(divergence) => {
+                            reader.seek(key, from, fetched.high_watermark, |cursor| {
+                                cursor.rewind(divergence)
+                            })
+                        }
                         None => reader.process(at, key, from, &fetched),
                     }
-                    if fetched.error == Some(OFFSET_OUT_OF_RANGE) && reader.reset(key, from).await.is_none() {
+                    if fetched.error == Some(OFFSET_OUT_OF_RANGE)
+                        && reader.reset(key, from).await.is_none()
+                    {
                         positions.invalidate_leader(key, from);
                     }
                 }
-                // A broker reads no request of a throttled client. Each second of the wait is reported as throttled.
+                // A broker reads no request of a throttled client. Each second of the wait is
+                // reported as throttled.
                 while context.clock.now() < at + throttle {
                     metrics.throttled(millis(throttle));
-                    context.clock.sleep_until(Some((at + throttle).min(context.clock.now() + THROTTLE_REPORT_INTERVAL))).await;
+                    context
+                        .clock
+                        .sleep_until(Some(
+                            (at + throttle).min(context.clock.now() + THROTTLE_REPORT_INTERVAL),
+                        ))
+                        .await;
                 }
             }
             Err(error) => {
@@ -137,7 +209,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for both ends, so this uses ListOffsets.
+    /// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for
+    /// both ends, so this uses ListOffsets.
     async fn reset(&mut self, key: &TopicPartition, requested: &FetchPosition) -> Option<()> {
         let start = self.offset_at(End::Start, key, requested).await?;
         let end = self.offset_at(End::HighWatermark, key, requested).await?;
@@ -145,21 +218,61 @@ impl Reader<'_> {
         Some(())
     }
 
-    async fn offset_at(&mut self, end: End, key: &TopicPartition, requested: &FetchPosition) -> Option<i64> {
-        let request = self.broker.begin(ApiKey::ListOffsets, &mut self.caller).await.ok()?;
-        let mut offsets = request.end(self.caller.ends(end, &[(key.clone(), requested.from.leader_epoch)]).await).ok()?;
-        offsets.remove(key)?.inspect_err(|code| self.broker.error(ApiKey::ListOffsets, *code)).ok()
+    async fn offset_at(
+        &mut self,
+        end: End,
+        key: &TopicPartition,
+        requested: &FetchPosition,
+    ) -> Option<i64> {
+        let request = self
+            .broker
+            .begin(ApiKey::ListOffsets, &mut self.caller)
+            .await
+            .ok()?;
+        let mut offsets = request
+            .end(
+                self.caller
+                    .ends(end, &[(key.clone(), requested.from.leader_epoch)])
+                    .await,
+            )
+            .ok()?;
+        offsets
+            .remove(key)?
+            .inspect_err(|code| self.broker.error(ApiKey::ListOffsets, *code))
+            .ok()
     }
 
-    /// Moves a position without reading. A move backwards means that records already read were truncated.
-    fn seek(&self, key: &TopicPartition, requested: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) {
-        if self.positions.update(key, requested, end, change).is_some_and(|offset| offset < requested.from.offset) {
+    /// Moves a position without reading. A move backwards means that records already read were
+    /// truncated.
+    fn seek(
+        &self,
+        key: &TopicPartition,
+        requested: &FetchPosition,
+        end: i64,
+        change: impl FnOnce(&mut Cursor),
+    ) {
+        if self
+            .positions
+            .update(key, requested, end, change)
+            .is_some_and(|offset| offset < requested.from.offset)
+        {
             self.consumer.metrics.truncated();
         }
     }
 
-    fn process(&mut self, at: Moment, key: &TopicPartition, requested: &FetchPosition, fetched: &Fetched) {
-        let Self { consumer, positions, received, .. } = self;
+    fn process(
+        &mut self,
+        at: Moment,
+        key: &TopicPartition,
+        requested: &FetchPosition,
+        fetched: &Fetched,
+    ) {
+        let Self {
+            consumer,
+            positions,
+            received,
+            ..
+        } = self;
         match fetched.error {
             None => {}
             Some(OFFSET_OUT_OF_RANGE) => return consumer.metrics.code(OFFSET_OUT_OF_RANGE),
@@ -168,17 +281,26 @@ impl Reader<'_> {
                 return positions.invalidate_leader(key, requested);
             }
         }
-        let now_us = consumer.has_producers.then(|| consumer.context.events.time_us(at));
-        let is_read = received.read(fetched, requested.from.offset, now_us).is_ok();
+        let now_us = consumer
+            .has_producers
+            .then(|| consumer.context.events.time_us(at));
+        let is_read = received
+            .read(fetched, requested.from.offset, now_us)
+            .is_ok();
         let advance = |cursor: &mut Cursor| {
             for (epoch, next) in &received.batches {
                 cursor.advance(*epoch, *next);
             }
         };
-        if positions.update(key, requested, fetched.high_watermark, advance).is_none() {
+        if positions
+            .update(key, requested, fetched.high_watermark, advance)
+            .is_none()
+        {
             return;
         }
-        consumer.metrics.arrived(at, &received.arrival, fetched.records.len() as u64);
+        consumer
+            .metrics
+            .arrived(at, &received.arrival, fetched.records.len() as u64);
         if !is_read {
             consumer.metrics.error("malformed");
         }
@@ -193,8 +315,14 @@ struct Received {
 }
 
 impl Received {
-    /// Replaces its content with the records from offset `next` on. Without `now_us`, no record has a latency.
-    fn read(&mut self, fetched: &Fetched, mut next: i64, now_us: Option<i64>) -> Result<(), LogError> {
+    /// Replaces its content with the records from offset `next` on. Without `now_us`, no record has
+    /// a latency.
+    fn read(
+        &mut self,
+        fetched: &Fetched,
+        mut next: i64,
+        now_us: Option<i64>,
+    ) -> Result<(), LogError> {
         let Self { batches, arrival } = self;
         batches.clear();
         arrival.latencies_us.clear();

@@ -29,26 +29,57 @@ struct Consumers<'a> {
 }
 
 pub(in crate::engine) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    if plan.consumers.is_empty() { Vec::new() } else { vec![Ok(Box::new(Consumers { plan, prepared: Mutex::default() }))] }
+    if plan.consumers.is_empty() {
+        Vec::new()
+    } else {
+        vec![Ok(Box::new(Consumers {
+            plan,
+            prepared: Mutex::default(),
+        }))]
+    }
 }
 
 impl Consumers<'_> {
     async fn prepare_one(
         &self,
         spec: &ConsumerSpec,
-        SetupContext { cluster, clock, run, .. }: SetupContext<'_>,
+        SetupContext {
+            cluster,
+            clock,
+            run,
+            ..
+        }: SetupContext<'_>,
     ) -> Result<(), EngineError> {
         let plan = self.plan;
-        let is_existing = spec.topics.iter().any(|topic| plan.existing_topics.contains(topic));
+        let is_existing = spec
+            .topics
+            .iter()
+            .any(|topic| plan.existing_topics.contains(topic));
         // In a run that writes, the old records of an existing topic are not part of the load.
-        let from = if is_existing && plan.has_writers() { End::HighWatermark } else { End::Start };
+        let from = if is_existing && plan.has_writers() {
+            End::HighWatermark
+        } else {
+            End::Start
+        };
         let mut starts = Offsets::new();
         if is_existing {
-            let admin = Admin::new(load_bootstrap(cluster.nodes()), cluster.access().clients.named(&spec.name), clock.clone());
-            starts = backlog::offsets(&admin, &load_listeners(cluster.nodes()), &spec.topics, from).await.ok_or_else(|| {
-                let reason = "the offsets of its topics cannot be read; check that every partition has a leader".to_owned();
-                EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: false }
-            })?;
+            let admin = Admin::new(
+                load_bootstrap(cluster.nodes()),
+                cluster.access().clients.named(&spec.name),
+                clock.clone(),
+            );
+            starts = backlog::offsets(&admin, &load_listeners(cluster.nodes()), &spec.topics, from)
+                .await
+                .ok_or_else(|| {
+                    let reason = "the offsets of its topics cannot be read; check that every \
+                                  partition has a leader"
+                        .to_owned();
+                    EngineError::ConsumerGroup {
+                        group: spec.name.clone(),
+                        reason,
+                        is_plan_fault: false,
+                    }
+                })?;
         }
         let mut java = None;
         // `needs` has rejected the Java engine if there is no host for containers.
@@ -58,32 +89,69 @@ impl Consumers<'_> {
             let bootstrap = load_bootstrap(cluster.nodes());
             let kafka = plan.cluster.kafka.clone();
             let guests = guests.within(plan.namespace.as_deref());
-            let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: plan.seed, kafka, guests };
+            let stage = Stage {
+                clock: clock.clone(),
+                bootstrap,
+                access: cluster.access(),
+                seed: plan.seed,
+                kafka,
+                guests,
+            };
             java = Some(JavaConsumer::launch(plan, spec, from, run, &stage).await?);
         }
-        self.prepared.lock().insert(spec.name.clone(), (starts, java));
+        self.prepared
+            .lock()
+            .insert(spec.name.clone(), (starts, java));
         Ok(())
     }
 }
 
 impl Workload for Consumers<'_> {
     fn needs(&self) -> &[Capability] {
-        let has_java = self.plan.consumers.iter().any(|consumer| consumer.engine != ConsumerEngine::Native);
-        if has_java { &[Capability::ClientContainers] } else { &[] }
+        let has_java = self
+            .plan
+            .consumers
+            .iter()
+            .any(|consumer| consumer.engine != ConsumerEngine::Native);
+        if has_java {
+            &[Capability::ClientContainers]
+        } else {
+            &[]
+        }
     }
 
     fn prepare<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
-        Box::pin(async move { try_join_all(self.plan.consumers.iter().map(|spec| self.prepare_one(spec, context))).await.map(drop) })
+        Box::pin(async move {
+            try_join_all(
+                self.plan
+                    .consumers
+                    .iter()
+                    .map(|spec| self.prepare_one(spec, context)),
+            )
+            .await
+            .map(drop)
+        })
     }
 
     fn describe(&self, run: &mut RunStarted) {
         let topics = |group: &ConsumerSpec| group.topics.iter().map(ToString::to_string).collect();
-        run.consumers.extend(self.plan.consumers.iter().map(|group| ConsumerInfo { name: group.name.clone(), topics: topics(group) }));
+        run.consumers
+            .extend(self.plan.consumers.iter().map(|group| ConsumerInfo {
+                name: group.name.clone(),
+                topics: topics(group),
+            }));
         let prepared = self.prepared.lock();
-        run.versions.extend(prepared.values().filter_map(|(_, java)| Some(("java".to_owned(), java.as_ref()?.version().to_owned()))));
+        run.versions
+            .extend(prepared.values().filter_map(|(_, java)| {
+                Some(("java".to_owned(), java.as_ref()?.version().to_owned()))
+            }));
     }
 
-    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(
+        &'a self,
+        brokers: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
         Box::pin(async {
             let mut states = Vec::new();
             let mut drivers = Vec::new();
@@ -99,10 +167,20 @@ impl Workload for Consumers<'_> {
             for (java, state) in drivers {
                 let report = report.clone();
                 // Only the first failure is needed.
-                work.clients.push(Box::pin(async move { _ = report.try_send(java.run(&state).await) }));
+                work.clients.push(Box::pin(async move {
+                    _ = report.try_send(java.run(&state).await)
+                }));
             }
-            let work = work.start(THREAD, self.plan.consumers.first().map_or("", |group| &group.name), context)?;
-            Ok(Box::new(Running { work, containers, failure }) as _)
+            let work = work.start(
+                THREAD,
+                self.plan.consumers.first().map_or("", |group| &group.name),
+                context,
+            )?;
+            Ok(Box::new(Running {
+                work,
+                containers,
+                failure,
+            }) as _)
         })
     }
 }
@@ -121,7 +199,9 @@ impl GroupHandle for Running {
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        let Self { work, containers, .. } = *self;
+        let Self {
+            work, containers, ..
+        } = *self;
         let finished = work.finish(drain);
         Box::pin(async move {
             finished.await;

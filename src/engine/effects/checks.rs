@@ -33,10 +33,21 @@ pub(super) struct InputContext<'a> {
     pub(super) readings: &'a BTreeMap<String, AppProgress>,
 }
 
-pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &CommittedReader, context: InputContext<'_>) -> CommandResult {
+pub(super) async fn run(
+    spec: &CheckSpec,
+    mut command: Command,
+    reader: &CommittedReader,
+    context: InputContext<'_>,
+) -> CommandResult {
     let directory = match inputs_file(spec, reader, context).await {
         Ok(directory) => directory,
-        Err(reason) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {reason}")),
+        Err(reason) => {
+            return CommandResult::unknown(
+                CommandKind::Check,
+                &spec.name,
+                format!("was not started, because {reason}"),
+            );
+        }
     };
     let path = directory.path().join(INPUTS_FILE).display().to_string();
     for word in &mut command.program.command {
@@ -48,14 +59,24 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
         bytes += bytes_of(chunk).len() as u64;
         within_limit(bytes, OUTPUT_BYTES_MAX).map(|()| true)
     };
-    command.run(spec.within, std::future::pending(), &mut read).await.result(CommandKind::Check, &spec.name)
+    command
+        .run(spec.within, std::future::pending(), &mut read)
+        .await
+        .result(CommandKind::Check, &spec.name)
 }
 
 /// The file contains payloads, so it is kept out of the results. Returns its directory.
-async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputContext<'_>) -> Result<TemporaryDirectory, String> {
-    let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
-    let directory = TemporaryDirectory::create(Some(context.run), temporary::Readers::User).map_err(unwritable)?;
-    let mut out = BufWriter::new(File::create(directory.path().join(INPUTS_FILE)).map_err(unwritable)?);
+async fn inputs_file(
+    spec: &CheckSpec,
+    reader: &CommittedReader,
+    context: InputContext<'_>,
+) -> Result<TemporaryDirectory, String> {
+    let unwritable =
+        |error: io::Error| format!("the file of its inputs cannot be written: {error}");
+    let directory = TemporaryDirectory::create(Some(context.run), temporary::Readers::User)
+        .map_err(unwritable)?;
+    let mut out =
+        BufWriter::new(File::create(directory.path().join(INPUTS_FILE)).map_err(unwritable)?);
     let mut written = Ok(());
     for topic in &spec.topics {
         let readers = Readers::of(topic, None, context.readings, |_| true);
@@ -63,7 +84,11 @@ async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputC
             if StepMarker::of(entry.headers) != Some(StepMarker::Poison) {
                 written = writeln!(out, "{}", line(partition, entry, &readers, context));
             }
-            if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if written.is_ok() {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
         };
         match reader.read(topic, &mut write).await? {
             Extent::Complete => std::mem::replace(&mut written, Ok(())).map_err(unwritable)?,
@@ -79,7 +104,9 @@ fn line(
     partition: &TopicPartition,
     entry: &RecordEntry<'_>,
     readers: &Readers,
-    InputContext { seed, namespace, .. }: InputContext<'_>,
+    InputContext {
+        seed, namespace, ..
+    }: InputContext<'_>,
 ) -> Value {
     let offset = entry.record.offset;
     let topic = partition.topic.as_str();
@@ -91,10 +118,15 @@ fn line(
         "timestamp": entry.record.timestamp_ms,
         "id": generated_id(seed, entry).map(|id| id.to_string()),
         "is_resent": StepMarker::of(entry.headers).is_some(),
-        "is_read": position.is_some_and(|of| (of.start..of.committed.unwrap_or(of.fetched)).contains(&offset)),
+        "is_read": position.is_some_and(
+            |of| (of.start..of.committed.unwrap_or(of.fetched)).contains(&offset)
+        ),
     });
     for (name, bytes) in [("key", entry.record.key), ("value", entry.record.value)] {
-        match bytes.map(|bytes| str::from_utf8(bytes).map_err(|_| BASE64.encode(bytes))).transpose() {
+        match bytes
+            .map(|bytes| str::from_utf8(bytes).map_err(|_| BASE64.encode(bytes)))
+            .transpose()
+        {
             Ok(text) => line[name] = text.into(),
             Err(encoded) => line[format!("{name}_base64")] = encoded.into(),
         }

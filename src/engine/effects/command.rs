@@ -52,32 +52,64 @@ pub(super) struct CommandExit {
 
 impl CommandExit {
     pub(super) fn result(self, kind: CommandKind, name: &str) -> CommandResult {
-        let Self { exit, was_stopped, last_output } = self;
-        CommandResult { kind, name: name.to_owned(), exit_code: exit.clone().ok(), was_stopped, unknown: exit.err(), last_output }
+        let Self {
+            exit,
+            was_stopped,
+            last_output,
+        } = self;
+        CommandResult {
+            kind,
+            name: name.to_owned(),
+            exit_code: exit.clone().ok(),
+            was_stopped,
+            unknown: exit.err(),
+            last_output,
+        }
     }
 
     /// How it ended, as the predicate of a sentence.
     pub(super) fn describe(&self) -> String {
-        let how = self.exit.as_ref().map_or_else(Clone::clone, |code| format!("exited with code {code}"));
-        self.last_output.last().map_or_else(|| how.clone(), |line| format!("{how}: {}", line.trim()))
+        let how = self
+            .exit
+            .as_ref()
+            .map_or_else(Clone::clone, |code| format!("exited with code {code}"));
+        self.last_output
+            .last()
+            .map_or_else(|| how.clone(), |line| format!("{how}: {}", line.trim()))
     }
 }
 
 impl Command {
     /// The program is killed after `within`, and gets SIGTERM when `stop` resolves.
-    pub(super) async fn run(&self, within: Duration, stop: impl Future<Output = ()>, read: &mut ChunkReader<'_>) -> CommandExit {
+    pub(super) async fn run(
+        &self,
+        within: Duration,
+        stop: impl Future<Output = ()>,
+        read: &mut ChunkReader<'_>,
+    ) -> CommandExit {
         let output = OutputLog::new(self.log.clone(), self.env.masker(&self.program), None);
-        let (exit, was_stopped) = match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
-            Ok(process) => self.monitor(process, within, stop, read, &output).await,
-            Err(error) => (Err(format!("could not be started: {error}")), false),
-        };
-        let last_output = output.finish(self.clock.now(), SAVE_TIMEOUT).await.last_lines();
-        CommandExit { exit, was_stopped, last_output }
+        let (exit, was_stopped) =
+            match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
+                Ok(process) => self.monitor(process, within, stop, read, &output).await,
+                Err(error) => (Err(format!("could not be started: {error}")), false),
+            };
+        let last_output = output
+            .finish(self.clock.now(), SAVE_TIMEOUT)
+            .await
+            .last_lines();
+        CommandExit {
+            exit,
+            was_stopped,
+            last_output,
+        }
     }
 
     async fn monitor(
         &self,
-        AppProcess { output: mut chunks, mut handle }: AppProcess,
+        AppProcess {
+            output: mut chunks,
+            mut handle,
+        }: AppProcess,
         within: Duration,
         stop: impl Future<Output = ()>,
         read: &mut ChunkReader<'_>,
@@ -94,17 +126,26 @@ impl Command {
         let mut was_stopped = false;
         let exit = loop {
             tokio::select! {
-                Some(chunk) = chunks.next() => if let Err(reason) = take(chunk) { return (Err(reason), was_stopped) },
-                code = handle.exit_code() => break code.ok_or_else(|| "ended without an exit code".to_owned()),
+                Some(chunk) = chunks.next() => if let Err(reason) = take(chunk) {
+                    return (Err(reason), was_stopped)
+                },
+                code = handle.exit_code() => break code.ok_or_else(
+                    || "ended without an exit code".to_owned()
+                ),
                 () = &mut stop, if !was_stopped => {
                     (was_stopped, deadline) = (true, Box::pin(sleep(STOP_GRACE)));
                     // It fails only if the process has just exited.
                     let _ = handle.apply(Act::Stop(STOP_GRACE)).await;
                 }
                 () = &mut deadline => break Err(if was_stopped {
-                    format!("did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs())
+                    format!(
+                        "did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs()
+                    )
                 } else {
-                    format!("did not end within {} s, and was killed; raise `within`", within.as_secs_f64())
+                    format!(
+                        "did not end within {} s, and was killed; raise `within`",
+                        within.as_secs_f64()
+                    )
                 }),
             }
         };
@@ -115,16 +156,29 @@ impl Command {
             }
             Ok(())
         };
-        (timeout(LAST_OUTPUT_TIMEOUT, rest).await.unwrap_or(Ok(())).and(exit), was_stopped)
+        (
+            timeout(LAST_OUTPUT_TIMEOUT, rest)
+                .await
+                .unwrap_or(Ok(()))
+                .and(exit),
+            was_stopped,
+        )
     }
 
     /// Passes each line of standard output on, with its number. Only standard error is logged.
-    pub(super) async fn lines(&self, within: Duration, bytes_max: u64, on_line: &mut (dyn FnMut(u64, &[u8]) + Send)) -> CommandExit {
+    pub(super) async fn lines(
+        &self,
+        within: Duration,
+        bytes_max: u64,
+        on_line: &mut (dyn FnMut(u64, &[u8]) + Send),
+    ) -> CommandExit {
         let mut partial = Vec::new();
         let mut number = 1;
         let mut bytes = 0;
         let mut read = |chunk: &GuestOutput| {
-            let GuestOutput::Out(chunk) = chunk else { return Ok(true) };
+            let GuestOutput::Out(chunk) = chunk else {
+                return Ok(true);
+            };
             bytes += chunk.len() as u64;
             for part in chunk.split_inclusive(|byte| *byte == b'\n') {
                 partial.extend_from_slice(part);
@@ -135,7 +189,10 @@ impl Command {
                 }
             }
             if partial.len() > LINE_BYTES_MAX {
-                return Err(format!("printed a line of more than {} MiB, and was killed", LINE_BYTES_MAX >> 20));
+                return Err(format!(
+                    "printed a line of more than {} MiB, and was killed",
+                    LINE_BYTES_MAX >> 20
+                ));
             }
             within_limit(bytes, bytes_max).map(|()| false)
         };
@@ -153,5 +210,12 @@ pub(super) fn bytes_of(chunk: &GuestOutput) -> &[u8] {
 }
 
 pub(super) fn within_limit(bytes: u64, bytes_max: u64) -> Result<(), String> {
-    if bytes > bytes_max { Err(format!("printed more than {} MiB, and was killed", bytes_max >> 20)) } else { Ok(()) }
+    if bytes > bytes_max {
+        Err(format!(
+            "printed more than {} MiB, and was killed",
+            bytes_max >> 20
+        ))
+    } else {
+        Ok(())
+    }
 }

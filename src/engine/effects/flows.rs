@@ -22,7 +22,12 @@ const OUTPUT_BYTES_MAX: u64 = 8 << 30;
 
 const PROGRESS_EVERY: u64 = 500_000;
 
-pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, took_ms: u64) -> FlowResult {
+pub(super) fn result(
+    spec: &FlowSpec,
+    apps: Vec<String>,
+    outcome: FlowOutcome,
+    took_ms: u64,
+) -> FlowResult {
     FlowResult {
         name: spec.name.clone(),
         from: spec.from.topic().cloned(),
@@ -38,15 +43,28 @@ pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, t
 }
 
 pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(), String> {
-    let ended = command.run(spec.within, std::future::pending(), &mut |_| Ok(true)).await;
-    if ended.exit == Ok(0) { Ok(()) } else { Err(format!("`before` {}", ended.describe())) }
+    let ended = command
+        .run(spec.within, std::future::pending(), &mut |_| Ok(true))
+        .await;
+    if ended.exit == Ok(0) {
+        Ok(())
+    } else {
+        Err(format!("`before` {}", ended.describe()))
+    }
 }
 
-/// Rows from an earlier run would hide this run's losses. The command may fail, because the application may not have created its table yet.
-pub(super) async fn stale_sink_ids(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
+/// Rows from an earlier run would hide this run's losses. The command may fail, because the
+/// application may not have created its table yet.
+pub(super) async fn stale_sink_ids(
+    spec: &FlowSpec,
+    sink: &Command,
+    seed: u64,
+) -> Result<FxHashSet<u64>, String> {
     let mut named = FxHashSet::default();
     let mut generated = 0;
-    let mut take = |_, line: &[u8]| generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
+    let mut take = |_, line: &[u8]| {
+        generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named))
+    };
     let ended = sink.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
     match (&ended.exit, generated) {
         (Err(_), _) => Err(format!("before the run, the command {}", ended.describe())),
@@ -54,7 +72,8 @@ pub(super) async fn stale_sink_ids(spec: &FlowSpec, sink: &Command, seed: u64) -
         (Ok(_), _) => {
             let rows = counted(generated, "line");
             Err(format!(
-                "the command already prints {rows} with IDs of this seed; empty the sink, as `before` can, or choose another --seed"
+                "the command already prints {rows} with IDs of this seed; empty the sink, as \
+                 `before` can, or choose another --seed"
             ))
         }
     }
@@ -71,7 +90,11 @@ impl<'a> Counter<'a> {
     fn new(spec: &FlowSpec, source: impl std::fmt::Display, progress: Progress<'a>) -> Self {
         let what = format!("checking the flow {}: reading {source}", spec.name);
         progress(&what);
-        Self { what, records: 0, progress }
+        Self {
+            what,
+            records: 0,
+            progress,
+        }
     }
 
     fn count(&mut self) {
@@ -85,10 +108,13 @@ impl<'a> Counter<'a> {
 fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
     match read {
         Ok(Extent::Complete) => None,
-        Ok(Extent::Trimmed) => Some(format!("retention, compaction or a deletion has removed records of {topic}")),
-        Ok(Extent::NoTopic) => {
-            Some(format!("the topic {topic} does not exist; check its name, or create it with --create-topic or [[topic]]"))
-        }
+        Ok(Extent::Trimmed) => Some(format!(
+            "retention, compaction or a deletion has removed records of {topic}"
+        )),
+        Ok(Extent::NoTopic) => Some(format!(
+            "the topic {topic} does not exist; check its name, or create it with --create-topic \
+             or [[topic]]"
+        )),
         Err(reason) => Some(reason),
     }
 }
@@ -118,16 +144,28 @@ pub(super) async fn check(
                 other => other,
             };
         }
-        (FlowEnd::Command(_), Some(SourceLines { failure: Some(reason), .. })) => return FlowOutcome::unknown(reason),
+        (
+            FlowEnd::Command(_),
+            Some(SourceLines {
+                failure: Some(reason),
+                ..
+            }),
+        ) => return FlowOutcome::unknown(reason),
         (FlowEnd::Command(_), Some(source)) => {
             for (_, line) in source.lines() {
                 check.input_line(line);
             }
             if source.is_lagging {
-                check.note_gap("outputs were still arriving when the run ended; raise `phases.settle`, or lower the rate".to_owned());
+                check.note_gap(
+                    "outputs were still arriving when the run ended; raise `phases.settle`, or \
+                     lower the rate"
+                        .to_owned(),
+                );
             }
         }
-        (FlowEnd::Command(_), None) => return FlowOutcome::unknown("the run ended before its inputs were read"),
+        (FlowEnd::Command(_), None) => {
+            return FlowOutcome::unknown("the run ended before its inputs were read");
+        }
     }
     if let Some(topic) = spec.to.topic() {
         let mut counter = Counter::new(spec, topic, progress);
@@ -138,10 +176,14 @@ pub(super) async fn check(
             ControlFlow::Continue(())
         };
         let mut take_hidden = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
-            shared.lock().hidden_output(&spec.output_id, partition, entry);
+            shared
+                .lock()
+                .hidden_output(&spec.output_id, partition, entry);
             ControlFlow::Continue(())
         };
-        let read = reader.read_with_hidden(topic, &mut take, Some(&mut take_hidden)).await;
+        let read = reader
+            .read_with_hidden(topic, &mut take, Some(&mut take_hidden))
+            .await;
         if let Some(reason) = gap(topic, read) {
             check.note_gap(reason);
         }
@@ -152,7 +194,9 @@ pub(super) async fn check(
             counter.count();
             check.line(&spec.output_id, number, line);
         };
-        let ended = command.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
+        let ended = command
+            .lines(spec.within, OUTPUT_BYTES_MAX, &mut take)
+            .await;
         if ended.exit != Ok(0) {
             check.note_gap(format!("the command {}", ended.describe()));
         }
@@ -164,18 +208,33 @@ pub(super) async fn check(
         };
         let read = reader.read(topic, &mut take).await;
         // An application can create this topic with its first dead letter.
-        let read = read.map(|extent| if extent == Extent::NoTopic { Extent::Complete } else { extent });
+        let read = read.map(|extent| {
+            if extent == Extent::NoTopic {
+                Extent::Complete
+            } else {
+                extent
+            }
+        });
         if let Some(reason) = gap(topic, read) {
             check.note_gap(reason);
         }
     }
     let (mut outcome, mut unnamed) = check.finish();
-    outcome.unknown.extend(input_gap.as_deref().map(Masked::new));
+    outcome
+        .unknown
+        .extend(input_gap.as_deref().map(Masked::new));
     if !unnamed.is_empty() {
-        progress(&format!("checking the flow {}: finding examples", spec.name));
+        progress(&format!(
+            "checking the flow {}: finding examples",
+            spec.name
+        ));
         // The counts are valid without examples.
         if let Some(topic) = spec.from.topic() {
-            let _ = reader.read(topic, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
+            let _ = reader
+                .read(topic, &mut |partition, entry| {
+                    unnamed.input(partition, entry, &mut outcome.findings)
+                })
+                .await;
         }
         for (number, line) in source.into_iter().flat_map(SourceLines::lines) {
             unnamed.input_line(number, line, &mut outcome.findings);

@@ -72,16 +72,30 @@ struct CommandContext {
 impl CommandContext {
     fn command(&self, log: &str, program: &Program) -> Command {
         let log = self.output.join(format!("{log}.log"));
-        Command { program: program.clone(), env: Arc::clone(&self.env), bootstrap: Vec::new(), log, clock: self.clock.clone() }
+        Command {
+            program: program.clone(),
+            env: Arc::clone(&self.env),
+            bootstrap: Vec::new(),
+            log,
+            clock: self.clock.clone(),
+        }
     }
 }
 
 fn uses_kafka(program: &Program) -> bool {
-    program.command.iter().chain(program.env.values()).any(|text| text.contains("{bootstrap}"))
+    program
+        .command
+        .iter()
+        .chain(program.env.values())
+        .any(|text| text.contains("{bootstrap}"))
 }
 
 fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> EngineError {
-    EngineError::App { app: name.to_owned(), reason: reason.to_string(), is_plan_fault }
+    EngineError::App {
+        app: name.to_owned(),
+        reason: reason.to_string(),
+        is_plan_fault,
+    }
 }
 
 fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
@@ -101,17 +115,33 @@ impl<'a> FlowWorkload<'a> {
         }
     }
 
-    async fn start_helpers(&self, is_due: fn(&HelperRole) -> bool, started: &Mutex<Vec<Helper>>) -> Result<(), EngineError> {
-        let Some(commands) = self.commands.get() else { return Ok(()) };
-        for spec in self.plan.effects.helpers.iter().filter(|spec| is_due(&spec.role)) {
+    async fn start_helpers(
+        &self,
+        is_due: fn(&HelperRole) -> bool,
+        started: &Mutex<Vec<Helper>>,
+    ) -> Result<(), EngineError> {
+        let Some(commands) = self.commands.get() else {
+            return Ok(());
+        };
+        for spec in self
+            .plan
+            .effects
+            .helpers
+            .iter()
+            .filter(|spec| is_due(&spec.role))
+        {
             let mut command = commands.command(&spec.name, &spec.program);
             if let Some(proxy) = commands.proxy.as_ref()
                 && uses_kafka(&spec.program)
             {
-                command.bootstrap = proxy.bootstrap(None).map_err(|error| failed(&spec.name, error, false))?;
+                command.bootstrap = proxy
+                    .bootstrap(None)
+                    .map_err(|error| failed(&spec.name, error, false))?;
             }
             let helper = Helper::start(spec, command, &commands.thread.runtime).await;
-            started.lock().push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
+            started
+                .lock()
+                .push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
         }
         Ok(())
     }
@@ -120,16 +150,30 @@ impl<'a> FlowWorkload<'a> {
         CommittedReader {
             clock: clock.clone(),
             security: cluster.access().clients,
-            brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect_tree(),
+            brokers: cluster
+                .nodes()
+                .iter()
+                .filter_map(|node| Some((node.id, node.client_listener.clone()?)))
+                .collect_tree(),
             stall_timeout: self.plan.audit.within,
         }
     }
 
     fn helper_proxy(&self, context: SetupContext<'_>) -> std::io::Result<Option<KafkaProxy>> {
-        if !self.plan.effects.helpers.iter().any(|spec| uses_kafka(&spec.program)) {
+        if !self
+            .plan
+            .effects
+            .helpers
+            .iter()
+            .any(|spec| uses_kafka(&spec.program))
+        {
             return Ok(None);
         }
-        KafkaProxy::unobserved(program_proxy::config(self.plan, context, "a helper".to_owned(), ""), context.clock).map(Some)
+        KafkaProxy::unobserved(
+            program_proxy::config(self.plan, context, "a helper".to_owned(), ""),
+            context.clock,
+        )
+        .map(Some)
     }
 
     fn source_flow(&self, spec: &FlowSpec) -> Option<SourceFlow> {
@@ -138,7 +182,10 @@ impl<'a> FlowWorkload<'a> {
             spec: spec.clone(),
             seed: self.plan.seed,
             source: commands.command(&format!("{}.source", spec.name), spec.from.command()?),
-            sink: spec.to.command().map(|program| commands.command(&format!("{}.settle", spec.name), program)),
+            sink: spec
+                .to
+                .command()
+                .map(|program| commands.command(&format!("{}.settle", spec.name), program)),
             reader: commands.reader.clone(),
         })
     }
@@ -146,51 +193,123 @@ impl<'a> FlowWorkload<'a> {
     /// If no application has read the input, the flow is attributed to all of them.
     fn apps_of(&self, spec: &FlowSpec, readers: &[String]) -> Vec<String> {
         let apps = self.plan.apps.iter().map(|app| app.name.clone());
-        apps.filter(|app| spec.app.as_ref().map_or(readers.is_empty() || readers.contains(app), |named| named == app)).collect()
+        apps.filter(|app| {
+            spec.app
+                .as_ref()
+                .map_or(readers.is_empty() || readers.contains(app), |named| {
+                    named == app
+                })
+        })
+        .collect()
     }
 
-    async fn verify_flow(&self, spec: &FlowSpec, commands: &CommandContext, events: &EventSink, progress: Progress<'_>) {
-        let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
-        let is_end = |topic: &TopicName| is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
+    async fn verify_flow(
+        &self,
+        spec: &FlowSpec,
+        commands: &CommandContext,
+        events: &EventSink,
+        progress: Progress<'_>,
+    ) {
+        let is_fed = |topic: &TopicName| {
+            self.plan
+                .producers
+                .iter()
+                .any(|group| group.topics.contains(topic))
+        };
+        let is_end = |topic: &TopicName| {
+            is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic))
+        };
         let mut readings = self.shared.readings.lock().clone();
         if let (None, Some(to)) = (&spec.app, spec.to.topic()) {
             readings = on_path(spec.from.topic(), to, &readings);
         }
-        let readers = spec.from.topic().map(|from| Readers::of(from, spec.app.as_deref(), &readings, is_end));
+        let readers = spec
+            .from
+            .topic()
+            .map(|from| Readers::of(from, spec.app.as_deref(), &readings, is_end));
         let readers = readers.unwrap_or_default();
         let apps = self.apps_of(spec, &readers.apps);
         let began = commands.clock.now();
         let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
         let stale = self.stale.lock().remove(&spec.name).unwrap_or_default();
-        let secrets = self.plan.apps.iter().flat_map(|app| app.program.secrets.iter().cloned()).collect();
-        let masker = commands.env.masker(&Program { secrets, ..Program::default() });
-        let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale, masker };
-        let sink = spec.to.command().map(|program| commands.command(&spec.name, program));
-        let reader = CommittedReader { stall_timeout: spec.within, ..commands.reader.clone() };
+        let secrets = self
+            .plan
+            .apps
+            .iter()
+            .flat_map(|app| app.program.secrets.iter().cloned())
+            .collect();
+        let masker = commands.env.masker(&Program {
+            secrets,
+            ..Program::default()
+        });
+        let setup = FlowSetup {
+            spec: spec.clone(),
+            seed: self.plan.seed,
+            origin_ms,
+            readers,
+            stale,
+            masker,
+        };
+        let sink = spec
+            .to
+            .command()
+            .map(|program| commands.command(&spec.name, program));
+        let reader = CommittedReader {
+            stall_timeout: spec.within,
+            ..commands.reader.clone()
+        };
         let source = self.sources.lock().remove(&spec.name);
         let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
         let may_be_filter = spec.condition.is_none() && self.plan.rules.is_empty();
-        let result = FlowResult { may_be_filter, ..flows::result(spec, apps, outcome, millis(commands.clock.now().since(began))) };
+        let result = FlowResult {
+            may_be_filter,
+            ..flows::result(
+                spec,
+                apps,
+                outcome,
+                millis(commands.clock.now().since(began)),
+            )
+        };
         emit(events, &commands.clock, RunEvent::Flow(Box::new(result)));
     }
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
-    async fn run_check(&self, spec: &CheckSpec, commands: &CommandContext, context: SetupContext<'_>) -> CommandResult {
-        let config = program_proxy::config(self.plan, context, format!("`{}`", spec.name), &spec.name);
+    async fn run_check(
+        &self,
+        spec: &CheckSpec,
+        commands: &CommandContext,
+        context: SetupContext<'_>,
+    ) -> CommandResult {
+        let config =
+            program_proxy::config(self.plan, context, format!("`{}`", spec.name), &spec.name);
         let proxy = KafkaProxy::unobserved(config, context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
-            Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),
+            Err(error) => {
+                return CommandResult::unknown(
+                    CommandKind::Check,
+                    &spec.name,
+                    format!("could not get its proxy: {error}"),
+                );
+            }
         };
-        let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
+        let command = Command {
+            bootstrap,
+            ..commands.command(&spec.name, &spec.program)
+        };
         let readings = self.shared.readings.lock().clone();
         let namespace = &commands.env.namespace.prefix;
         checks::run(
             spec,
             command,
             &commands.reader,
-            checks::InputContext { run: context.run, seed: self.plan.seed, namespace, readings: &readings },
+            checks::InputContext {
+                run: context.run,
+                seed: self.plan.seed,
+                namespace,
+                readings: &readings,
+            },
         )
         .await
     }
@@ -199,7 +318,8 @@ impl<'a> FlowWorkload<'a> {
 impl Workload for FlowWorkload<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         for (name, program) in self.plan.effects.programs() {
-            check_program(program, &self.plan.directory()).map_err(|reason| failed(name, reason, true))?;
+            check_program(program, &self.plan.directory())
+                .map_err(|reason| failed(name, reason, true))?;
         }
         Ok(Vec::new())
     }
@@ -207,11 +327,18 @@ impl Workload for FlowWorkload<'_> {
     fn check_ports(&self) -> Result<(), EngineError> {
         for spec in &self.plan.effects.helpers {
             if let HelperRole::Service(Readiness::Port(port)) = spec.role
-                && TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), Duration::from_secs(1)).is_ok()
+                && TcpStream::connect_timeout(
+                    &(Ipv4Addr::LOCALHOST, port).into(),
+                    Duration::from_secs(1),
+                )
+                .is_ok()
             {
                 return Err(failed(
                     &spec.name,
-                    format!("port {port} is in use, so it cannot show that the helper is ready; free it"),
+                    format!(
+                        "port {port} is in use, so it cannot show that the helper is ready; free \
+                         it"
+                    ),
                     false,
                 ));
             }
@@ -230,17 +357,34 @@ impl Workload for FlowWorkload<'_> {
             let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
             let reader = self.reader(context);
             let proxy = self.helper_proxy(context).map_err(of_run)?;
-            let commands =
-                self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), reader, proxy, thread });
-            self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
+            let commands = self.commands.get_or_init(|| CommandContext {
+                env,
+                output,
+                clock: context.clock.clone(),
+                reader,
+                proxy,
+                thread,
+            });
+            self.start_helpers(
+                |role| matches!(role, HelperRole::Service(_)),
+                &self.services,
+            )
+            .await?;
             for spec in &self.plan.effects.flows {
                 let of_flow = |reason| failed(&spec.name, reason, true);
                 if let Some(program) = &spec.before {
-                    flows::run_before(spec, &commands.command(&format!("{}.before", spec.name), program)).await.map_err(of_flow)?;
+                    flows::run_before(
+                        spec,
+                        &commands.command(&format!("{}.before", spec.name), program),
+                    )
+                    .await
+                    .map_err(of_flow)?;
                 }
                 if let Some(program) = spec.to.command() {
                     let sink = commands.command(&format!("{}.before", spec.name), program);
-                    let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
+                    let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed)
+                        .await
+                        .map_err(of_flow)?;
                     self.stale.lock().insert(spec.name.clone(), stale);
                 }
             }
@@ -248,30 +392,64 @@ impl Workload for FlowWorkload<'_> {
         })
     }
 
-    /// An application may connect to Kafka only for its first request, and the load waits for that connection.
+    /// An application may connect to Kafka only for its first request, and the load waits for that
+    /// connection.
     fn prepare<'b>(&'b self, _: SetupContext<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
-        Box::pin(self.start_helpers(|role| matches!(role, HelperRole::Driver(Some(_))), &self.drivers))
+        Box::pin(self.start_helpers(
+            |role| matches!(role, HelperRole::Driver(Some(_))),
+            &self.drivers,
+        ))
     }
 
     fn describe(&self, _: &mut RunStarted) {}
 
-    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { events, clock, .. }: &'b EngineContext) -> Starting<'b> {
+    fn start<'b>(
+        &'b self,
+        _: &'b [(BrokerId, HostPort)],
+        EngineContext { events, clock, .. }: &'b EngineContext,
+    ) -> Starting<'b> {
         Box::pin(async move {
             let effects = &self.plan.effects;
             for spec in &effects.flows {
-                let pending = flows::result(spec, self.apps_of(spec, &[]), FlowOutcome::unknown("the run ended before it was checked"), 0);
+                let pending = flows::result(
+                    spec,
+                    self.apps_of(spec, &[]),
+                    FlowOutcome::unknown("the run ended before it was checked"),
+                    0,
+                );
                 emit(events, clock, RunEvent::Flow(Box::new(pending)));
             }
-            let checks = effects.checks.iter().map(|spec| (CommandKind::Check, &spec.name));
-            for (kind, name) in checks.chain(effects.helpers.iter().map(|spec| (CommandKind::Helper, &spec.name))) {
-                emit(events, clock, RunEvent::Command(CommandResult::unknown(kind, name, "has no result, because the run ended first")));
+            let checks = effects
+                .checks
+                .iter()
+                .map(|spec| (CommandKind::Check, &spec.name));
+            for (kind, name) in checks.chain(
+                effects
+                    .helpers
+                    .iter()
+                    .map(|spec| (CommandKind::Helper, &spec.name)),
+            ) {
+                emit(
+                    events,
+                    clock,
+                    RunEvent::Command(CommandResult::unknown(
+                        kind,
+                        name,
+                        "has no result, because the run ended first",
+                    )),
+                );
             }
-            self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
+            self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers)
+                .await?;
             let drivers = std::mem::take(&mut *self.drivers.lock());
             if let Some(commands) = self.commands.get()
                 && !drivers.is_empty()
             {
-                let ended = join_all(drivers.iter().map(|driver| driver.ended.clone().cancelled_owned()));
+                let ended = join_all(
+                    drivers
+                        .iter()
+                        .map(|driver| driver.ended.clone().cancelled_owned()),
+                );
                 let finished = self.shared.drivers_finished.clone();
                 commands.thread.runtime.spawn(async move {
                     ended.await;
@@ -280,7 +458,11 @@ impl Workload for FlowWorkload<'_> {
             }
             Ok(Box::new(RunningDrivers {
                 drivers,
-                flows: effects.flows.iter().filter_map(|spec| self.source_flow(spec)).collect(),
+                flows: effects
+                    .flows
+                    .iter()
+                    .filter_map(|spec| self.source_flow(spec))
+                    .collect(),
                 settle: effects.settle,
                 sources: Arc::clone(&self.sources),
                 shared: Arc::clone(&self.shared),
@@ -291,32 +473,71 @@ impl Workload for FlowWorkload<'_> {
     }
 
     fn longer_drain(&self) -> Duration {
-        let has_driver = self.plan.effects.helpers.iter().any(|spec| matches!(spec.role, HelperRole::Driver(_)));
-        let with_source = self.plan.effects.flows.iter().filter(|spec| spec.from.command().is_some());
-        let of_sources = with_source.map(|spec| spec.within + self.plan.effects.settle).max().unwrap_or_default();
-        of_sources + self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
+        let has_driver = self
+            .plan
+            .effects
+            .helpers
+            .iter()
+            .any(|spec| matches!(spec.role, HelperRole::Driver(_)));
+        let with_source = self
+            .plan
+            .effects
+            .flows
+            .iter()
+            .filter(|spec| spec.from.command().is_some());
+        let of_sources = with_source
+            .map(|spec| spec.within + self.plan.effects.settle)
+            .max()
+            .unwrap_or_default();
+        of_sources
+            + self.plan.effects.settle
+            + if has_driver {
+                STOP_GRACE
+            } else {
+                Duration::ZERO
+            }
     }
 
     fn tear_down<'a>(&'a self, _: SetupContext<'a>) -> BoxFuture<'a, ()> {
-        for item in self.commands.get().iter().flat_map(|commands| &commands.proxy) {
+        for item in self
+            .commands
+            .get()
+            .iter()
+            .flat_map(|commands| &commands.proxy)
+        {
             item.close();
         }
         Box::pin(async {})
     }
 
-    fn verify<'b>(&'b self, context: SetupContext<'b>, events: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
+    fn verify<'b>(
+        &'b self,
+        context: SetupContext<'b>,
+        events: &'b EventSink,
+        progress: Progress<'b>,
+    ) -> BoxFuture<'b, ()> {
         Box::pin(async move {
-            let Some(commands) = self.commands.get() else { return };
+            let Some(commands) = self.commands.get() else {
+                return;
+            };
             for spec in &self.plan.effects.flows {
                 self.verify_flow(spec, commands, events, progress).await;
             }
             for spec in &self.plan.effects.checks {
                 progress(&format!("running the check {}", spec.name));
-                emit(events, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context).await));
+                emit(
+                    events,
+                    &commands.clock,
+                    RunEvent::Command(self.run_check(spec, commands, context).await),
+                );
             }
             let services = std::mem::take(&mut *self.services.lock());
             for service in services.into_iter().rev() {
-                emit(events, &commands.clock, RunEvent::Command(service.stop().await));
+                emit(
+                    events,
+                    &commands.clock,
+                    RunEvent::Command(service.stop().await),
+                );
             }
         })
     }
@@ -337,14 +558,24 @@ impl GroupHandle for RunningDrivers {
     fn stop_sending(&self, _: Moment) {}
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        let Self { drivers, flows, settle, sources, shared, events, clock } = *self;
+        let Self {
+            drivers,
+            flows,
+            settle,
+            sources,
+            shared,
+            events,
+            clock,
+        } = *self;
         Box::pin(async move {
             for result in join_all(drivers.into_iter().map(Helper::stop)).await {
                 emit(&events, &clock, RunEvent::Command(result));
             }
             if !drain.is_zero() {
                 let inputs = join_all(flows.iter().map(|flow| flow.settle(settle))).await;
-                sources.lock().extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));
+                sources
+                    .lock()
+                    .extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));
             }
             shared.drivers_stopped.cancel();
         })

@@ -1,4 +1,5 @@
-//! The inputs of a flow that a command prints. No offset shows how far the application has got with them, so the run waits for their outputs.
+//! The inputs of a flow that a command prints. No offset shows how far the application has got with
+//! them, so the run waits for their outputs.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ const OUTPUT_BYTES_MAX: u64 = 1 << 30;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// An application whose outputs still arrive in this last share of the wait is behind, so nothing is known to be missing.
+/// An application whose outputs still arrive in this last share of the wait is behind, so nothing
+/// is known to be missing.
 const LAST_SHARE: f64 = 1.0 / 3.0;
 
 #[derive(Debug, Default)]
@@ -40,12 +42,21 @@ pub(super) struct SourceFlow {
 }
 
 impl SourceFlow {
-    /// Reads the inputs, and waits up to `settle` until each has an output. Call it while the applications still run.
+    /// Reads the inputs, and waits up to `settle` until each has an output. Call it while the
+    /// applications still run.
     pub(super) async fn settle(&self, settle: Duration) -> SourceLines {
         let mut inputs = SourceLines::default();
-        let ended = self.source.lines(self.spec.within, OUTPUT_BYTES_MAX, &mut |_, line| inputs.text.extend_from_slice(line)).await;
+        let ended = self
+            .source
+            .lines(self.spec.within, OUTPUT_BYTES_MAX, &mut |_, line| {
+                inputs.text.extend_from_slice(line)
+            })
+            .await;
         if ended.exit != Ok(0) {
-            return SourceLines { failure: Some(format!("`source` {}", ended.describe())), ..SourceLines::default() };
+            return SourceLines {
+                failure: Some(format!("`source` {}", ended.describe())),
+                ..SourceLines::default()
+            };
         }
         let clock = &self.reader.clock;
         let mut waiting = None;
@@ -64,7 +75,8 @@ impl SourceFlow {
             }
         };
         let is_complete = tokio::time::timeout(settle, until_complete).await.is_ok();
-        inputs.is_lagging = !is_complete && (waiting.is_none() || clock.now().since(advanced_at) <= settle.mul_f64(LAST_SHARE));
+        inputs.is_lagging = !is_complete
+            && (waiting.is_none() || clock.now().since(advanced_at) <= settle.mul_f64(LAST_SHARE));
         inputs
     }
 
@@ -78,7 +90,15 @@ impl SourceFlow {
             stale: Default::default(),
             masker: Default::default(),
         };
-        let counts = flows::check(setup, Some(inputs), &self.reader, self.sink.as_ref(), &|_| {}).await.counts;
+        let counts = flows::check(
+            setup,
+            Some(inputs),
+            &self.reader,
+            self.sink.as_ref(),
+            &|_| {},
+        )
+        .await
+        .counts;
         // `missing` is unknown only if none was found.
         Some(counts.missing.unwrap_or(0) + counts.unconfirmed? + counts.unread?)
     }

@@ -1,7 +1,7 @@
 //! The load generator's self-monitoring: how late it sends records, and its resource usage.
 //!
-//! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its watch emits an event once a second. The
-//! thresholds are in `analyze`.
+//! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its
+//! watch emits an event once a second. The thresholds are in `analyze`.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ use crate::record::second::each_second;
 pub struct Generator {
     /// One shard per core, like a group's metrics.
     lateness: Box<[Mutex<LatencyHistogram>]>,
-    /// The count of connections that had failed for lack of resources before this generator was created.
+    /// The count of connections that had failed for lack of resources before this generator was
+    /// created.
     refused_before: u64,
 }
 
@@ -44,11 +45,15 @@ impl Generator {
     /// A generator that has sent nothing yet.
     #[must_use]
     pub fn new() -> Self {
-        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused() }
+        Self {
+            lateness: (0..shard_count()).map(|_| Mutex::default()).collect(),
+            refused_before: exhausted::refused(),
+        }
     }
 
-    /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is
-    /// the client's backpressure and shows in the response times.
+    /// Records how many microseconds after their due times records were sent. Exclude sends that
+    /// waited behind a blocked one: that delay is the client's backpressure and shows in the
+    /// response times.
     pub(crate) fn late(&self, lateness_us: &[u64]) {
         let mut histogram = self.lateness[thread_number() % self.lateness.len()].lock();
         for value in lateness_us {
@@ -59,8 +64,16 @@ impl Generator {
     /// Starts reporting on the current tokio runtime, beginning with the current second.
     pub(crate) fn watch(self: &Arc<Self>, clock: Clock, events: EventSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
-        let task = tokio::spawn(report_seconds(Arc::clone(self), clock, events, stop.clone()));
-        GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
+        let task = tokio::spawn(report_seconds(
+            Arc::clone(self),
+            clock,
+            events,
+            stop.clone(),
+        ));
+        GeneratorWatch {
+            stop,
+            task: AbortOnDropHandle::new(task),
+        }
     }
 
     pub(crate) fn take_second(&self, second: i64, sum: &mut LatencyHistogram) -> GeneratorSecond {
@@ -94,7 +107,12 @@ impl GeneratorWatch {
     }
 }
 
-async fn report_seconds(generator: Arc<Generator>, clock: Clock, events: EventSink, stop: CancellationToken) {
+async fn report_seconds(
+    generator: Arc<Generator>,
+    clock: Clock,
+    events: EventSink,
+    stop: CancellationToken,
+) {
     let mut sum = LatencyHistogram::new();
     let report = |second, at: Moment, _| {
         let now = clock.now();
@@ -117,7 +135,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn each_second_is_reported_with_its_own_lateness() {
         let clock = Clock::real();
-        let (events, mut source) = channel::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
+        let (events, mut source) =
+            channel::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
         let generator = Arc::new(Generator::new());
         let watch = generator.watch(clock, events);
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -126,8 +145,14 @@ mod tests {
         watch.finish().await;
         let mut metrics = Vec::new();
         while let Some(event) = source.try_next() {
-            let Event::Generator(second) = event.event else { panic!() };
-            metrics.push((second.second, second.lateness.is_some(), second.lateness_max_us));
+            let Event::Generator(second) = event.event else {
+                panic!()
+            };
+            metrics.push((
+                second.second,
+                second.lateness.is_some(),
+                second.lateness_max_us,
+            ));
         }
         assert_eq!(metrics, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);
     }

@@ -41,31 +41,61 @@ impl<M: ClientFactory> RunningGroup<M> {
             senders.spawn(sender::run(Arc::clone(&group), Arc::clone(progress)));
         }
         let due_counts = schedule::due_counts(&group.spec, group.seed, &group.senders);
-        let reporter = SecondReporter::new(Arc::clone(&group.recorder), Arc::clone(&group.senders), due_counts, group.active_from);
+        let reporter = SecondReporter::new(
+            Arc::clone(&group.recorder),
+            Arc::clone(&group.senders),
+            due_counts,
+            group.active_from,
+        );
         let reporter = reporter.for_load_test(group.is_load_test);
         let stop_reporting = CancellationToken::new();
-        let reporter = tokio::spawn(report_seconds(Arc::clone(&group), reporter, load_start, stop_reporting.clone()));
-        Self { group, senders, reporter: AbortOnDropHandle::new(reporter), stop_reporting }
+        let reporter = tokio::spawn(report_seconds(
+            Arc::clone(&group),
+            reporter,
+            load_start,
+            stop_reporting.clone(),
+        ));
+        Self {
+            group,
+            senders,
+            reporter: AbortOnDropHandle::new(reporter),
+            stop_reporting,
+        }
     }
 
     async fn end(mut self, drain: Duration) {
         let clock = self.group.clock.clone();
         let deadline = clock.now() + drain;
         self.group.stop_at(clock.now());
-        // A sender that is behind stops before the deadline, so that its last record has time to be acknowledged.
+        // A sender that is behind stops before the deadline, so that its last record has time to be
+        // acknowledged.
         let _ = tokio::time::timeout(drain - drain / 10, all_ended(&mut self.senders)).await;
         self.group.give_up();
-        let _ = tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
-        let cached = self.group.snapshots().into_iter().filter_map(|client| Some((client.index, client.metrics.cached?))).collect_tree();
+        let _ =
+            tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
+        let cached = self
+            .group
+            .snapshots()
+            .into_iter()
+            .filter_map(|client| Some((client.index, client.metrics.cached?)))
+            .collect_tree();
         self.group.close(deadline.since(clock.now())).await;
         let _ = tokio::time::timeout(EXIT_TIMEOUT, all_ended(&mut self.senders)).await;
         self.senders.shutdown().await;
         fail_blocked_records(&self.group);
         self.stop_reporting.cancel();
-        let Ok(mut reporter) = self.reporter.await else { return };
+        let Ok(mut reporter) = self.reporter.await else {
+            return;
+        };
         let now = clock.now();
         let steady = self.group.recorder.events.origin();
-        reporter.report(now, second_of(now, steady), self.group.stop.borrow().end, &clock, &self.group.snapshots());
+        reporter.report(
+            now,
+            second_of(now, steady),
+            self.group.stop.borrow().end,
+            &clock,
+            &self.group.snapshots(),
+        );
         emit_final_events(&self.group, now, &reporter.counts(), &cached).await;
     }
 }
@@ -103,9 +133,14 @@ async fn report_seconds<M: ClientFactory>(
     }
 }
 
-/// Samples every client and reports the second. This runs on a blocking thread: with thousands of clients it takes milliseconds, which
-/// would delay the senders.
-async fn report_second<M: ClientFactory>(group: &Arc<Group<M>>, mut reporter: SecondReporter, at: Moment, second: i64) -> SecondReporter {
+/// Samples every client and reports the second. This runs on a blocking thread: with thousands of
+/// clients it takes milliseconds, which would delay the senders.
+async fn report_second<M: ClientFactory>(
+    group: &Arc<Group<M>>,
+    mut reporter: SecondReporter,
+    at: Moment,
+    second: i64,
+) -> SecondReporter {
     let group = Arc::clone(group);
     let task = tokio::task::spawn_blocking(move || {
         let load_end = group.stop.borrow().end;
@@ -120,28 +155,68 @@ async fn report_second<M: ClientFactory>(group: &Arc<Group<M>>, mut reporter: Se
     }
 }
 
-/// Fails the records of senders that were cancelled while blocked. Those records never entered the client.
+/// Fails the records of senders that were cancelled while blocked. Those records never entered the
+/// client.
 fn fail_blocked_records<M: ClientFactory>(group: &Group<M>) {
     let now = group.clock.now();
     for sender in group.senders.iter() {
-        let Some(Blocked { due, sent_at, topic, .. }) = sender.blocked() else { continue };
-        let tag = RecordTag { mark: mark::pack(sender.slot, due), number: sender.number(), sent_at };
+        let Some(Blocked {
+            due,
+            sent_at,
+            topic,
+            ..
+        }) = sender.blocked()
+        else {
+            continue;
+        };
+        let tag = RecordTag {
+            mark: mark::pack(sender.slot, due),
+            number: sender.number(),
+            sent_at,
+        };
         let text = "Producer closed while send in progress".to_owned();
-        let failure = Failure { kind: "KafkaException".to_owned(), code: None, text };
-        group.client_of(sender).recorder.not_appended(now, topic, tag, &failure);
+        let failure = Failure {
+            kind: "KafkaException".to_owned(),
+            code: None,
+            text,
+        };
+        group
+            .client_of(sender)
+            .recorder
+            .not_appended(now, topic, tag, &failure);
         sender.unblock();
     }
 }
 
-async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, counts: &[(u64, u64)], cached: &BTreeMap<usize, Vec<u32>>) {
+async fn emit_final_events<M: ClientFactory>(
+    group: &Group<M>,
+    at: Moment,
+    counts: &[(u64, u64)],
+    cached: &BTreeMap<usize, Vec<u32>>,
+) {
     let of_client = |(index, created): (usize, CreatedClient<M::Client>)| {
-        let first = group.senders.partition_point(|sender| sender.client < index);
+        let first = group
+            .senders
+            .partition_point(|sender| sender.client < index);
         let partitions = cached.get(&index).map(|cached| by_topic(group, cached));
-        created.recorder.finish(at, &counts[first..], partitions.as_ref())
+        created
+            .recorder
+            .finish(at, &counts[first..], partitions.as_ref())
     };
-    bulk::emit_all(&group.recorder.events, at, group.created().into_iter().flat_map(of_client)).await;
+    bulk::emit_all(
+        &group.recorder.events,
+        at,
+        group.created().into_iter().flat_map(of_client),
+    )
+    .await;
 }
 
 fn by_topic<M: ClientFactory>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {
-    group.spec.topics.iter().zip(cached).map(|(topic, partitions)| (topic.to_string(), *partitions)).collect_tree()
+    group
+        .spec
+        .topics
+        .iter()
+        .zip(cached)
+        .map(|(topic, partitions)| (topic.to_string(), *partitions))
+        .collect_tree()
 }

@@ -1,6 +1,8 @@
-//! A producer group whose clients run in this process: one task per producer, and one client per producer or per `share` producers.
+//! A producer group whose clients run in this process: one task per producer, and one client per
+//! producer or per `share` producers.
 //!
-//! Schedule, keys, payloads and metrics are the same for every engine; only the [`client::Client`] differs.
+//! Schedule, keys, payloads and metrics are the same for every engine; only the [`client::Client`]
+//! differs.
 
 pub(crate) mod client;
 pub(crate) mod handle;
@@ -17,7 +19,17 @@ use crate::engine::group::state::Group;
 use crate::model::ProducerSpec;
 use crate::record::event::Event;
 
-pub(crate) fn start_group<M: ClientFactory>(spec: &ProducerSpec, context: &EngineContext, factory: M) -> RunningGroup<M> {
-    context.events.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
+pub(crate) fn start_group<M: ClientFactory>(
+    spec: &ProducerSpec,
+    context: &EngineContext,
+    factory: M,
+) -> RunningGroup<M> {
+    context.events.emit(
+        context.clock.now(),
+        Event::GroupStarted {
+            group: spec.name.clone(),
+            warnings: Vec::new(),
+        },
+    );
     RunningGroup::start(Group::new(spec, context, factory), context.load_start)
 }

@@ -1,10 +1,10 @@
 //! One producer's loop: waits until records are due and sends them to its client.
 //!
-//! A sender never skips a record: after a stall it sends everything that became due. If its client blocks on metadata or memory, only this
-//! sender waits.
+//! A sender never skips a record: after a stall it sends everything that became due. If its client
+//! blocks on metadata or memory, only this sender waits.
 //!
-//! A send counts as *late* only while the sender keeps up. From a blocked send until it has caught up, the delay is the client's
-//! backpressure and shows in the response times.
+//! A send counts as *late* only while the sender keeps up. From a blocked send until it has caught
+//! up, the delay is the client's backpressure and shows in the response times.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,12 @@ use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
 use crate::model::Load;
 
-/// At the maximum rate, a turn fills a small batch for each of several partitions. One request then carries several, as with a Java
-/// producer whose sender thread is busy.
+/// At the maximum rate, a turn fills a small batch for each of several partitions. One request then
+/// carries several, as with a Java producer whose sender thread is busy.
 const BURSTS_PER_TURN_AT_MAX: usize = 2 * BURSTS_PER_TURN;
 
-/// Only records that join an open batch make a burst this long. They take a fraction of the time of the others.
+/// Only records that join an open batch make a burst this long. They take a fraction of the time of
+/// the others.
 const RECORDS_PER_BURST_AT_MAX: usize = 4 * RECORDS_PER_BURST;
 
 /// An open batch takes no record that could fill it. This many more fill it and start the next one.
@@ -42,20 +43,28 @@ pub(crate) struct Sender<M: ClientFactory> {
     lateness: Lateness,
 }
 
-/// Runs a producer until no more records are due. The futures that can block are boxed, because they would make every task several times
-/// larger.
+/// Runs a producer until no more records are due. The futures that can block are boxed, because
+/// they would make every task several times larger.
 pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
     let mut stop = group.stop.subscribe();
     let due_times = group.due_times(progress.producer);
-    let first = due_times
-        .as_ref()
-        .map_or_else(|| group.start_of(progress.producer), |times| group.active_from + Duration::from_micros(times.next_us()));
+    let first = due_times.as_ref().map_or_else(
+        || group.start_of(progress.producer),
+        |times| group.active_from + Duration::from_micros(times.next_us()),
+    );
     if !sleep_until(&group, &mut stop, first).await {
         return;
     }
     let created = group.client_of(&progress);
     let records = Records::new(&group, progress.producer, progress.slot);
-    let mut sender = Sender { group, progress, created, stop, records, lateness: Lateness::default() };
+    let mut sender = Sender {
+        group,
+        progress,
+        created,
+        stop,
+        records,
+        lateness: Lateness::default(),
+    };
     match (sender.group.spec.load, due_times) {
         (Load::Closed { wait, every }, _) => Box::pin(sender.run_closed(wait, every)).await,
         (_, Some(due_times)) => sender.run_open(due_times).await,
@@ -64,7 +73,11 @@ pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<Se
 }
 
 /// Sleeps until a record's due time. Returns `false` if the load ends first.
-async fn sleep_until<M: ClientFactory>(group: &Group<M>, stop: &mut watch::Receiver<Stop>, due: Moment) -> bool {
+async fn sleep_until<M: ClientFactory>(
+    group: &Group<M>,
+    stop: &mut watch::Receiver<Stop>,
+    due: Moment,
+) -> bool {
     loop {
         if due >= stop.borrow_and_update().end {
             return false;
@@ -104,7 +117,8 @@ impl<M: ClientFactory> Sender<M> {
         let end = self.stop.borrow().end;
         let active_from = self.group.active_from;
         let blocked = self.try_send(now, RECORDS_PER_BURST, |lateness| {
-            let due = Some(active_from + Duration::from_micros(due_times.next_us())).filter(|due| *due <= now && *due < end)?;
+            let due = Some(active_from + Duration::from_micros(due_times.next_us()))
+                .filter(|due| *due <= now && *due < end)?;
             due_times.advance();
             lateness.note(now.since(due));
             Some(due)
@@ -133,12 +147,17 @@ impl<M: ClientFactory> Sender<M> {
         }
     }
 
-    /// Closed loop: sends a record and waits for its outcome before the next. `wait` limits both together. A record is due when it is sent.
+    /// Closed loop: sends a record and waits for its outcome before the next. `wait` limits both
+    /// together. A record is due when it is sent.
     async fn run_closed(&mut self, wait: Duration, every: Duration) {
         let mut due = self.group.clock.now();
         while !self.is_over(due) {
             let sent_at = due;
-            let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
+            let tag = RecordTag {
+                mark: mark::pack(self.progress.slot, due),
+                number: self.records.sequence,
+                sent_at,
+            };
             let deadline = self.group.clock.instant_of(sent_at + wait);
             let notifier = self.created.recorder.begin_wait(tag.mark);
             if let Some((on, _)) = self.try_send(sent_at, 1, |_| Some(due)) {
@@ -147,13 +166,19 @@ impl<M: ClientFactory> Sender<M> {
             while let Some(notifier) = notifier.as_ref()
                 && self.created.recorder.is_waiting(tag.mark)
             {
-                if tokio::time::timeout_at(deadline, notifier.notified()).await.is_err() {
+                if tokio::time::timeout_at(deadline, notifier.notified())
+                    .await
+                    .is_err()
+                {
                     self.created.recorder.give_up(self.group.clock.now(), tag);
                 }
             }
-            // A sender's marks must be unique, so the next record is due at least one microsecond later.
+            // A sender's marks must be unique, so the next record is due at least one microsecond
+            // later.
             let next = due + every.max(Duration::from_micros(1));
-            if next > self.group.clock.now() && !sleep_until(&self.group, &mut self.stop, next).await {
+            if next > self.group.clock.now()
+                && !sleep_until(&self.group, &mut self.stop, next).await
+            {
                 return;
             }
             due = self.group.clock.now().max(next);
@@ -169,7 +194,8 @@ impl<M: ClientFactory> Sender<M> {
         stop.give_up || due >= stop.end || self.records.remaining() == 0
     }
 
-    /// Sends up to `count` records without blocking, while `next_due` returns due times. `Some`: the record with this due time would block.
+    /// Sends up to `count` records without blocking, while `next_due` returns due times. `Some`:
+    /// the record with this due time would block.
     fn try_send(
         &mut self,
         now: Moment,
@@ -179,16 +205,25 @@ impl<M: ClientFactory> Sender<M> {
         let topics = &self.group.spec.topics[..];
         let wanted = self.records.remaining().min(count as u64);
         let mut left = wanted;
-        self.records.fill_open_batch(&self.created.client, topics, now, || {
-            let due = if left > 0 { next_due(&mut self.lateness)? } else { return None };
-            left -= 1;
-            self.progress.count_send();
-            Some(due)
-        });
+        self.records
+            .fill_open_batch(&self.created.client, topics, now, || {
+                let due = if left > 0 {
+                    next_due(&mut self.lateness)?
+                } else {
+                    return None;
+                };
+                left -= 1;
+                self.progress.count_send();
+                Some(due)
+            });
         if left == 0 {
             return None;
         }
-        let one_by_one = if left < wanted { RECORDS_TO_NEXT_BATCH } else { RECORDS_PER_BURST as u64 };
+        let one_by_one = if left < wanted {
+            RECORDS_TO_NEXT_BATCH
+        } else {
+            RECORDS_PER_BURST as u64
+        };
         let timestamp_ms = self.records.timestamp_ms(now);
         let mut send = self.created.client.burst();
         for _ in 0..left.min(one_by_one) {
@@ -209,15 +244,32 @@ impl<M: ClientFactory> Sender<M> {
     }
 
     fn not_appended(&self, now: Moment, sent_at: Moment, due: Moment, failure: &Failure) {
-        let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
-        self.created.recorder.not_appended(now, self.records.topic_index(&self.group.spec.topics), tag, failure);
+        let tag = RecordTag {
+            mark: mark::pack(self.progress.slot, due),
+            number: self.records.sequence,
+            sent_at,
+        };
+        self.created.recorder.not_appended(
+            now,
+            self.records.topic_index(&self.group.spec.topics),
+            tag,
+            failure,
+        );
     }
 
     /// Sends the blocked record once the client accepts it.
     async fn send_blocking(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
         let topics = &self.group.spec.topics;
-        self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
-        let result = match self.records.current(topics, self.records.timestamp_ms(sent_at), due) {
+        self.progress.block(Blocked {
+            due,
+            sent_at,
+            topic: self.records.topic_index(topics),
+            on,
+        });
+        let result = match self
+            .records
+            .current(topics, self.records.timestamp_ms(sent_at), due)
+        {
             Ok(record) => self.created.client.send(&record).await,
             Err(failure) => Err(failure),
         };
@@ -229,18 +281,33 @@ impl<M: ClientFactory> Sender<M> {
     }
 
     /// The same, but withdraws the record at `deadline`. It has then never entered the client.
-    async fn send_blocking_until(&mut self, deadline: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
+    async fn send_blocking_until(
+        &mut self,
+        deadline: Instant,
+        on: BlockedOn,
+        tag: RecordTag,
+        wait: Duration,
+    ) {
         let sent_at = tag.sent_at;
         let due = mark::due(tag.mark);
         let topic = self.records.topic_index(&self.group.spec.topics);
-        if tokio::time::timeout_at(deadline, self.send_blocking(on, sent_at, due)).await.is_ok() {
+        if tokio::time::timeout_at(deadline, self.send_blocking(on, sent_at, due))
+            .await
+            .is_ok()
+        {
             return;
         }
         self.progress.unblock();
         let now = self.group.clock.now();
         let text = format!("not accepted by the client within {} s", wait.as_secs_f64());
-        let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
-        self.created.recorder.send_cancelled(now, on, topic, tag, &failure);
+        let failure = Failure {
+            kind: "TimeoutException".to_owned(),
+            code: None,
+            text,
+        };
+        self.created
+            .recorder
+            .send_cancelled(now, on, topic, tag, &failure);
         self.records.advance();
     }
 }

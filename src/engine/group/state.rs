@@ -63,14 +63,25 @@ pub(crate) struct CreatedClient<C> {
 
 impl<M: ClientFactory> Group<M> {
     pub(crate) fn new(spec: &ProducerSpec, context: &EngineContext, factory: M) -> Self {
-        let end = spec.active.until.map_or(Moment(u64::MAX), |until| context.load_start + until);
-        let (stop, _) = watch::channel(Stop { end, give_up: false });
+        let end = spec
+            .active
+            .until
+            .map_or(Moment(u64::MAX), |until| context.load_start + until);
+        let (stop, _) = watch::channel(Stop {
+            end,
+            give_up: false,
+        });
         let senders = schedule::senders(spec, context.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
             random_share: compressibility::random_share(spec),
             clock: context.clock.clone(),
-            recorder: Arc::new(GroupRecorder::new(spec, context.events.clone(), Arc::clone(&context.ledger), M::SUPPORTED)),
+            recorder: Arc::new(GroupRecorder::new(
+                spec,
+                context.events.clone(),
+                Arc::clone(&context.ledger),
+                M::SUPPORTED,
+            )),
             generator: Arc::clone(&context.generator),
             content: context.contents.get(&spec.name).cloned(),
             is_load_test: context.is_load_test,
@@ -79,7 +90,9 @@ impl<M: ClientFactory> Group<M> {
             stop,
             senders,
             factory,
-            clients: (0..schedule::clients(spec)).map(|_| Mutex::new(None)).collect(),
+            clients: (0..schedule::clients(spec))
+                .map(|_| Mutex::new(None))
+                .collect(),
             is_closed: AtomicBool::new(false),
         }
     }
@@ -97,23 +110,42 @@ impl<M: ClientFactory> Group<M> {
     /// A sender's client, created on first use.
     pub(crate) fn client_of(&self, sender: &SenderProgress) -> CreatedClient<M::Client> {
         let mut slot = self.clients[sender.client].lock();
-        slot.get_or_insert_with(|| self.create_client(sender.client)).clone()
+        slot.get_or_insert_with(|| self.create_client(sender.client))
+            .clone()
     }
 
     fn create_client(&self, index: usize) -> CreatedClient<M::Client> {
         let per_client = schedule::senders_per_client(&self.spec);
         let first = index as u32 * per_client;
         let senders = per_client.min(self.spec.count - first);
-        let seed = producer_seed_u64(self.seed, &self.spec.name, ProducerIndex(first), Purpose::Client);
-        let recorder = ClientRecorder::new(Arc::clone(&self.recorder), ProducerIndex(first), senders, self.clock.now());
+        let seed = producer_seed_u64(
+            self.seed,
+            &self.spec.name,
+            ProducerIndex(first),
+            Purpose::Client,
+        );
+        let recorder = ClientRecorder::new(
+            Arc::clone(&self.recorder),
+            ProducerIndex(first),
+            senders,
+            self.clock.now(),
+        );
         let recorder = Arc::new(recorder);
-        let client = self.factory.create(&format!("{}-{index}", self.spec.name), seed, Arc::clone(&recorder));
+        let client = self.factory.create(
+            &format!("{}-{index}", self.spec.name),
+            seed,
+            Arc::clone(&recorder),
+        );
         CreatedClient { client, recorder }
     }
 
     /// The clients created so far, with their indexes in the group.
     pub(crate) fn created(&self) -> Vec<(usize, CreatedClient<M::Client>)> {
-        self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, slot.lock().clone()?))).collect()
+        self.clients
+            .iter()
+            .enumerate()
+            .filter_map(|(index, slot)| Some((index, slot.lock().clone()?)))
+            .collect()
     }
 
     pub(crate) fn snapshots(&self) -> Vec<ClientSnapshot> {
@@ -127,14 +159,25 @@ impl<M: ClientFactory> Group<M> {
 
     fn metrics(&self, view: ClientStatus) -> ClientMetrics {
         self.recorder.observe(view.observed);
-        let waiting = view.unserved.into_iter().filter_map(|(topic, partition, oldest)| {
-            let topic = self.recorder.topic_index(&topic)?;
-            Some(Unserved { slot: mark::slot(oldest), topic, partition, due: mark::due(oldest) })
-        });
+        let waiting = view
+            .unserved
+            .into_iter()
+            .filter_map(|(topic, partition, oldest)| {
+                let topic = self.recorder.topic_index(&topic)?;
+                Some(Unserved {
+                    slot: mark::slot(oldest),
+                    topic,
+                    partition,
+                    due: mark::due(oldest),
+                })
+            });
         ClientMetrics {
             metadata_age: view.metadata_age,
             // A client that needs only some of the group's topics does not lack the others.
-            cached: view.partition_counts.filter(|_| self.spec.profile.per_topic.is_none()).map(|counts| self.by_topic_index(&counts)),
+            cached: view
+                .partition_counts
+                .filter(|_| self.spec.profile.per_topic.is_none())
+                .map(|counts| self.by_topic_index(&counts)),
             throttle_ms: view.throttle_ms,
             busy_us: view.busy_us,
             buffer_free_bytes: view.buffer_free_bytes,
@@ -148,7 +191,11 @@ impl<M: ClientFactory> Group<M> {
     fn by_topic_index(&self, counts: &[(TopicName, u32)]) -> Vec<u32> {
         let mut cached = vec![0; self.spec.topics.len()];
         for (topic, partitions) in counts {
-            if let Some(entry) = self.recorder.topic_index(topic).and_then(|index| cached.get_mut(index)) {
+            if let Some(entry) = self
+                .recorder
+                .topic_index(topic)
+                .and_then(|index| cached.get_mut(index))
+            {
                 *entry = *partitions;
             }
         }
@@ -157,7 +204,12 @@ impl<M: ClientFactory> Group<M> {
 
     /// Closes all clients, so that every accepted record has an outcome.
     pub(crate) async fn close(&self, timeout: Duration) {
-        join_all(self.created().iter().map(|(_, created)| created.client.close(timeout))).await;
+        join_all(
+            self.created()
+                .iter()
+                .map(|(_, created)| created.client.close(timeout)),
+        )
+        .await;
         self.is_closed.store(true, Ordering::Release);
     }
 
@@ -179,7 +231,9 @@ impl<M: ClientFactory> Group<M> {
 impl<M: ClientFactory> Drop for Group<M> {
     /// Clients run in their own tasks, so a group that is dropped early must close them.
     fn drop(&mut self) {
-        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+            return;
+        };
         if !self.is_closed.load(Ordering::Acquire) {
             for (_, created) in self.created() {
                 runtime.spawn(async move { created.client.close(Duration::ZERO).await });

@@ -1,4 +1,5 @@
-//! The clients of one `[[consumers]]` table in the Java driver: `KafkaConsumer` with assigned partitions, or `KafkaShareConsumer`.
+//! The clients of one `[[consumers]]` table in the Java driver: `KafkaConsumer` with assigned
+//! partitions, or `KafkaShareConsumer`.
 
 use std::convert::Infallible;
 
@@ -33,8 +34,13 @@ impl JavaConsumer {
         run: &RunId,
         stage: &Stage,
     ) -> Result<Self, EngineError> {
-        // A cluster can outlive its run, and the members of a share group stay in it until their sessions expire.
-        let share_group = if spec.engine == ConsumerEngine::JavaShare { format!("{}-{run}", spec.name) } else { String::new() };
+        // A cluster can outlive its run, and the members of a share group stay in it until their
+        // sessions expire.
+        let share_group = if spec.engine == ConsumerEngine::JavaShare {
+            format!("{}-{run}", spec.name)
+        } else {
+            String::new()
+        };
         let own = [
             ("consumer", spec.name.clone()),
             ("count", spec.count.to_string()),
@@ -43,11 +49,23 @@ impl JavaConsumer {
             ("from-end", (from != End::Start).to_string()),
             ("dated", plan.has_writers().to_string()),
         ];
-        let lines = own.map(|(name, value)| property_line(name, &value)).concat();
-        let settings = settings::with_client(lines, &spec.topics, &spec.config, &stage.bootstrap, &stage.access);
-        let heap_bytes = (HEAP_BASE_BYTES + u64::from(spec.clients()) * HEAP_PER_CLIENT_BYTES).min(HEAP_BYTES_MAX);
+        let lines = own
+            .map(|(name, value)| property_line(name, &value))
+            .concat();
+        let settings = settings::with_client(
+            lines,
+            &spec.topics,
+            &spec.config,
+            &stage.bootstrap,
+            &stage.access,
+        );
+        let heap_bytes = (HEAP_BASE_BYTES + u64::from(spec.clients()) * HEAP_PER_CLIENT_BYTES)
+            .min(HEAP_BYTES_MAX);
         match launch(&spec.name, heap_bytes, None, &settings, stage).await {
-            Ok(driver) => Ok(Self { name: spec.name.clone(), driver }),
+            Ok(driver) => Ok(Self {
+                name: spec.name.clone(),
+                driver,
+            }),
             Err(EngineError::Config { source, .. }) => Err(error(&spec.name, &source, true)),
             Err(EngineError::Process { source, .. }) => Err(error(&spec.name, &source, false)),
             Err(other) => Err(other),
@@ -68,24 +86,57 @@ impl JavaConsumer {
         error(&self.name, &cause, false)
     }
 
-    async fn read(&mut self, ConsumerState { context, metrics, evidence, begin, .. }: &ConsumerState) -> Result<Infallible, DriverError> {
-        let JavaDriver { reader, writer, end, offset, .. } = &mut self.driver;
+    async fn read(
+        &mut self,
+        ConsumerState {
+            context,
+            metrics,
+            evidence,
+            begin,
+            ..
+        }: &ConsumerState,
+    ) -> Result<Infallible, DriverError> {
+        let JavaDriver {
+            reader,
+            writer,
+            end,
+            offset,
+            ..
+        } = &mut self.driver;
         begin.cancelled().await;
-        writer.send(&format!("start {}\n", offset.nanos_of(context.steady))).await?;
+        writer
+            .send(&format!("start {}\n", offset.nanos_of(context.steady)))
+            .await?;
         loop {
             let line = reader.next(end).await?;
             if let Some((undated, value_bytes, latencies_us)) = line.read {
-                metrics.arrived(context.clock.now(), &Arrival { latencies_us, undated, value_bytes }, value_bytes);
+                metrics.arrived(
+                    context.clock.now(),
+                    &Arrival {
+                        latencies_us,
+                        undated,
+                        value_bytes,
+                    },
+                    value_bytes,
+                );
             }
             if let Some(position) = line.position {
                 metrics.report_position(position);
             }
-            evidence.add_all(line.observations.into_iter().chain(of_warnings(line.warnings)));
+            evidence.add_all(
+                line.observations
+                    .into_iter()
+                    .chain(of_warnings(line.warnings)),
+            );
             metrics.throttled(line.throttle.unwrap_or(0));
         }
     }
 }
 
 fn error(name: &str, cause: &dyn std::fmt::Display, is_plan_fault: bool) -> EngineError {
-    EngineError::ConsumerGroup { group: name.to_owned(), reason: cause.to_string(), is_plan_fault }
+    EngineError::ConsumerGroup {
+        group: name.to_owned(),
+        reason: cause.to_string(),
+        is_plan_fault,
+    }
 }

@@ -37,17 +37,24 @@ pub(super) enum DriverError {
     Rejected(String),
     #[error("the Java driver exited{}{}", code_words(*code), last_words(output))]
     Exited { code: Option<i64>, output: String },
-    #[error("the Java driver stopped writing, because no heartbeat of chaos reached it for {} s", heartbeat::SILENCE_MAX.as_secs())]
+    #[error(
+        "the Java driver stopped writing, because no heartbeat of chaos reached it for {} s",
+        heartbeat::SILENCE_MAX.as_secs()
+    )]
     Unsupervised,
     #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(output))]
     Silent { within: Duration, output: String },
     #[error(
-        "the Java driver did not close its clients and report their results within {} s; the machine may be overloaded",
+        "the Java driver did not close its clients and report their results within {} s; the \
+         machine may be overloaded",
         within.as_secs()
     )]
     NotFinished { within: Duration },
     #[error("the Java driver wrote a malformed line ({source}): {start}")]
-    Malformed { start: String, source: serde_json::Error },
+    Malformed {
+        start: String,
+        source: serde_json::Error,
+    },
     #[error("the Java driver wrote a line of more than {LINE_BYTES_MAX} bytes")]
     TooLong,
     /// The driver violated the protocol, for example with an unknown ID.
@@ -64,7 +71,11 @@ fn code_words(code: Option<i64>) -> String {
 }
 
 fn last_words(output: &str) -> String {
-    if output.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{output}") }
+    if output.is_empty() {
+        "; no error output".to_owned()
+    } else {
+        format!("; error output:\n{output}")
+    }
 }
 
 pub(super) struct DriverOutput {
@@ -95,19 +106,38 @@ pub(super) struct JavaDriver {
 
 impl JavaDriver {
     /// Sends a new driver its settings, waits until it is ready, and estimates the clock offset.
-    pub(super) async fn handshake(guest: Guest, settings: &str, clock: &Clock) -> Result<Self, DriverError> {
-        let Guest { input, output, mut end } = guest;
+    pub(super) async fn handshake(
+        guest: Guest,
+        settings: &str,
+        clock: &Clock,
+    ) -> Result<Self, DriverError> {
+        let Guest {
+            input,
+            output,
+            mut end,
+        } = guest;
         let masker = Masker::new(masking::secrets_of([("settings", settings)]));
-        let mut reader =
-            DriverOutput { output, partial: BytesMut::new(), searched: 0, errors: StderrTail { masker, ..StderrTail::default() } };
+        let mut reader = DriverOutput {
+            output,
+            partial: BytesMut::new(),
+            searched: 0,
+            errors: StderrTail {
+                masker,
+                ..StderrTail::default()
+            },
+        };
         let mut writer = DriverInput(input);
         writer.send(settings).await?;
         let first = reader.line(READY_TIMEOUT, &mut end).await?;
         if let Some(reason) = first.refused {
-            return Err(DriverError::Rejected(reader.errors.masker.mask(&reason).into()));
+            return Err(DriverError::Rejected(
+                reader.errors.masker.mask(&reason).into(),
+            ));
         }
         let Some((version, java, heap_bytes, on_metadata, on_memory)) = first.ready else {
-            return Err(DriverError::Unknown("the first message is not `ready`".to_owned()));
+            return Err(DriverError::Unknown(
+                "the first message is not `ready`".to_owned(),
+            ));
         };
         let mut rounds = Vec::new();
         for number in 0..CLOCK_ROUNDS {
@@ -116,12 +146,30 @@ impl JavaDriver {
             let response = reader.next(&mut end).await?;
             let responded_at = clock.now();
             match response.clock {
-                Some((of, nanos)) if of == number => rounds.push(RoundTrip { requested_at, responded_at, nanos }),
-                _ => return Err(DriverError::Unknown("the clock response does not match the request".to_owned())),
+                Some((of, nanos)) if of == number => rounds.push(RoundTrip {
+                    requested_at,
+                    responded_at,
+                    nanos,
+                }),
+                _ => {
+                    return Err(DriverError::Unknown(
+                        "the clock response does not match the request".to_owned(),
+                    ));
+                }
             }
         }
-        let offset = ClockOffset::of(&rounds).ok_or_else(|| DriverError::Unknown("no clock sample".to_owned()))?;
-        Ok(Self { reader, writer, end, offset, version, java, heap_bytes, reports_waits: (on_metadata == 1, on_memory == 1) })
+        let offset = ClockOffset::of(&rounds)
+            .ok_or_else(|| DriverError::Unknown("no clock sample".to_owned()))?;
+        Ok(Self {
+            reader,
+            writer,
+            end,
+            offset,
+            version,
+            java,
+            heap_bytes,
+            reports_waits: (on_metadata == 1, on_memory == 1),
+        })
     }
 }
 
@@ -132,7 +180,12 @@ impl DriverInput {
             self.0.flush().await
         };
         let in_time = tokio::time::timeout(WRITE_TIMEOUT, written).await;
-        Ok(in_time.unwrap_or_else(|_| Err(std::io::Error::new(std::io::ErrorKind::TimedOut, "the write timed out")))?)
+        Ok(in_time.unwrap_or_else(|_| {
+            Err(std::io::Error::new(
+                std::io::ErrorKind::TimedOut,
+                "the write timed out",
+            ))
+        })?)
     }
 }
 
@@ -144,26 +197,44 @@ impl DriverOutput {
 
     async fn line(&mut self, within: Duration, end: &mut GuestEnd) -> Result<Line, DriverError> {
         match tokio::time::timeout(within, self.text()).await {
-            Err(_) => Err(DriverError::Silent { within, output: self.errors.text() }),
+            Err(_) => Err(DriverError::Silent {
+                within,
+                output: self.errors.text(),
+            }),
             Ok(Ok(Some(text))) => line::parse(&text).map_err(|source| DriverError::Malformed {
-                start: self.errors.masker.mask(&String::from_utf8_lossy(&text)).excerpt(0, 200).into(),
+                start: self
+                    .errors
+                    .masker
+                    .mask(&String::from_utf8_lossy(&text))
+                    .excerpt(0, 200)
+                    .into(),
                 source,
             }),
             Ok(Ok(None)) => {
-                let code = tokio::time::timeout(EXIT_TIMEOUT, end.exit_code()).await.ok().flatten();
+                let code = tokio::time::timeout(EXIT_TIMEOUT, end.exit_code())
+                    .await
+                    .ok()
+                    .flatten();
                 Err(match code {
                     Some(EXIT_SILENT) => DriverError::Unsupervised,
-                    _ => DriverError::Exited { code, output: self.errors.text() },
+                    _ => DriverError::Exited {
+                        code,
+                        output: self.errors.text(),
+                    },
                 })
             }
             Ok(Err(error)) => Err(error),
         }
     }
 
-    /// The next line without its newline. `None`: the output has ended, and any partial line is discarded.
+    /// The next line without its newline. `None`: the output has ended, and any partial line is
+    /// discarded.
     async fn text(&mut self) -> Result<Option<BytesMut>, DriverError> {
         loop {
-            if let Some(at) = self.partial[self.searched..].iter().position(|byte| *byte == b'\n') {
+            if let Some(at) = self.partial[self.searched..]
+                .iter()
+                .position(|byte| *byte == b'\n')
+            {
                 let mut line = self.partial.split_to(self.searched + at + 1);
                 line.truncate(line.len() - 1);
                 self.searched = 0;
@@ -201,7 +272,9 @@ impl StderrTail {
     }
 
     fn end_line(&mut self) {
-        let line = self.masker.mask(&String::from_utf8_lossy(&std::mem::take(&mut self.partial)));
+        let line = self
+            .masker
+            .mask(&String::from_utf8_lossy(&std::mem::take(&mut self.partial)));
         self.lines.push_back(line);
         if self.lines.len() > ERROR_LINES {
             self.lines.pop_front();
@@ -212,7 +285,11 @@ impl StderrTail {
         if !self.partial.is_empty() {
             self.end_line();
         }
-        self.lines.iter().map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
+        self.lines
+            .iter()
+            .map(|line| format!("  {line}"))
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 }
 
@@ -225,7 +302,12 @@ mod tests {
 
     fn reader(chunks: Vec<GuestOutput>) -> DriverOutput {
         let output = stream::iter(chunks.into_iter().map(Ok)).boxed();
-        DriverOutput { output, partial: BytesMut::new(), searched: 0, errors: StderrTail::default() }
+        DriverOutput {
+            output,
+            partial: BytesMut::new(),
+            searched: 0,
+            errors: StderrTail::default(),
+        }
     }
 
     fn out(text: &'static str) -> GuestOutput {
@@ -235,7 +317,12 @@ mod tests {
     #[tokio::test]
     async fn lines_are_assembled_from_chunks_and_a_partial_last_line_is_dropped() {
         let errors = GuestOutput::Err(Bytes::from_static(b"java.lang.Error: oh\n  at"));
-        let mut reader = reader(vec![out("{\"t\""), errors, out(":[1,1]}\n{\"t\":[2,3]}\n{\"t\""), out(":[3,3]}")]);
+        let mut reader = reader(vec![
+            out("{\"t\""),
+            errors,
+            out(":[1,1]}\n{\"t\":[2,3]}\n{\"t\""),
+            out(":[3,3]}"),
+        ]);
         let mut times = Vec::new();
         while let Some(text) = reader.text().await.unwrap() {
             times.push(line::parse(&text).unwrap().t);
@@ -246,8 +333,13 @@ mod tests {
 
     #[tokio::test]
     async fn an_endless_line_is_rejected() {
-        let endless = std::iter::repeat_with(|| GuestOutput::Out(Bytes::from(vec![b'x'; 1 << 20]))).take(18).collect();
-        assert!(matches!(reader(endless).text().await, Err(DriverError::TooLong)));
+        let endless = std::iter::repeat_with(|| GuestOutput::Out(Bytes::from(vec![b'x'; 1 << 20])))
+            .take(18)
+            .collect();
+        assert!(matches!(
+            reader(endless).text().await,
+            Err(DriverError::TooLong)
+        ));
     }
 
     #[test]
@@ -258,6 +350,9 @@ mod tests {
         }
         let text = tail.text();
         assert_eq!(text.lines().count(), ERROR_LINES);
-        assert!(text.starts_with("  line 80 x") && text.lines().all(|line| line.len() <= ERROR_LINE_BYTES + 2));
+        assert!(
+            text.starts_with("  line 80 x")
+                && text.lines().all(|line| line.len() <= ERROR_LINE_BYTES + 2)
+        );
     }
 }

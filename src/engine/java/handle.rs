@@ -1,4 +1,5 @@
-//! The handle of a running Java group: reads the driver's output, sends it commands and shuts it down.
+//! The handle of a running Java group: reads the driver's output, sends it commands and shuts it
+//! down.
 
 use std::time::Duration;
 
@@ -50,22 +51,52 @@ struct FailureReporter {
 impl FailureReporter {
     fn report(&self, source: DriverError) {
         // Only the first failure is needed, and the receiver is gone if the run has ended.
-        let _ = self.sender.try_send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
+        let _ = self.sender.try_send(EngineError::Process {
+            group: self.group.clone(),
+            source: Box::new(source),
+        });
     }
 }
 
 impl JavaHandle {
     /// Starts the group in the driver, with tasks on the current tokio runtime.
     pub(super) fn start(driver: JavaDriver, group: &ProducerSpec, context: &EngineContext) -> Self {
-        let JavaDriver { reader, writer, end, offset, version, java, heap_bytes, reports_waits } = driver;
-        tracing::info!(group = group.name, client = version, jvm = java, heap_bytes, "the Java driver starts");
+        let JavaDriver {
+            reader,
+            writer,
+            end,
+            offset,
+            version,
+            java,
+            heap_bytes,
+            reports_waits,
+        } = driver;
+        tracing::info!(
+            group = group.name,
+            client = version,
+            jvm = java,
+            heap_bytes,
+            "the Java driver starts"
+        );
         let warnings = Vec::from_iter(offset.warning());
-        context.events.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings });
+        context.events.emit(
+            context.clock.now(),
+            Event::GroupStarted {
+                group: group.name.clone(),
+                warnings,
+            },
+        );
         let collector = LineCollector::new(group, supported_metrics(group, reports_waits), context);
         let active_from = collector.active_from;
-        let supply = context.contents.get(&group.name).map(|content| Supply::new(content, group, &collector.senders, context));
+        let supply = context
+            .contents
+            .get(&group.name)
+            .map(|content| Supply::new(content, group, &collector.senders, context));
         let (sender, failed) = FirstFailure::channel();
-        let failure = FailureReporter { group: group.name.clone(), sender };
+        let failure = FailureReporter {
+            group: group.name.clone(),
+            sender,
+        };
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
             "{}{}start {} {} {}\n{}",
@@ -73,15 +104,35 @@ impl JavaHandle {
             if supply.is_some() { "supplied\n" } else { "" },
             offset.nanos_of(active_from),
             context.events.time_us(active_from),
-            group.active.until.map_or(i64::MAX, |until| (context.load_start + until).micros_from(active_from)),
+            group
+                .active
+                .until
+                .map_or(i64::MAX, |until| (context.load_start + until)
+                    .micros_from(active_from)),
             heartbeat_command()
         );
         let remover = end.remover();
-        let writer = AbortOnDropHandle::new(tokio::spawn(write(writer, first, queued, supply, failure.clone())));
+        let writer = AbortOnDropHandle::new(tokio::spawn(write(
+            writer,
+            first,
+            queued,
+            supply,
+            failure.clone(),
+        )));
         let of_reader = failure.clone();
-        let reading = read(reader, end, collector).map(move |ended| ended.map_err(|error| of_reader.report(error)).ok());
+        let reading = read(reader, end, collector)
+            .map(move |ended| ended.map_err(|error| of_reader.report(error)).ok());
         let reader = AbortOnDropHandle::new(tokio::spawn(reading));
-        Self { context: context.clone(), active_from, commands, reader, remover, _writer: writer, failure, failed }
+        Self {
+            context: context.clone(),
+            active_from,
+            commands,
+            reader,
+            remover,
+            _writer: writer,
+            failure,
+            failed,
+        }
     }
 
     fn send_command(&self, command: String) {
@@ -139,8 +190,11 @@ async fn write(
                 biased;
                 command = commands.recv() => break command,
                 lines = next_records(supply.as_mut()) => break Some(lines),
-                // This fails once the driver has exited, and the reader knows whether that is a failure.
-                () = tokio::time::sleep(heartbeat::INTERVAL / 2) => drop(writer.send(&heartbeat_command()).await),
+                // This fails once the driver has exited, and the reader knows whether that is a
+                // failure.
+                () = tokio::time::sleep(heartbeat::INTERVAL / 2) => drop(
+                    writer.send(&heartbeat_command()).await
+                ),
             }
         };
     }
@@ -152,7 +206,9 @@ fn heartbeat_command() -> String {
 
 /// Cancel-safe.
 async fn next_records(supply: Option<&mut Supply>) -> String {
-    let Some(supply) = supply else { return std::future::pending().await };
+    let Some(supply) = supply else {
+        return std::future::pending().await;
+    };
     loop {
         match supply.lines() {
             lines if lines.is_empty() => tokio::time::sleep(SUPPLY_INTERVAL).await,
@@ -162,7 +218,11 @@ async fn next_records(supply: Option<&mut Supply>) -> String {
 }
 
 /// Processes the driver's lines up to the last one.
-async fn read(mut reader: DriverOutput, mut guest: GuestEnd, mut collector: LineCollector) -> Result<LineCollector, DriverError> {
+async fn read(
+    mut reader: DriverOutput,
+    mut guest: GuestEnd,
+    mut collector: LineCollector,
+) -> Result<LineCollector, DriverError> {
     loop {
         let line = reader.next(&mut guest).await?;
         let is_last = line.last.is_some();

@@ -17,8 +17,8 @@ pub(super) const LINE_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Line {
-    /// The driver is ready: client version, JVM, heap limit in bytes, and whether (0 or 1) the client reports the time that sends wait for
-    /// metadata and for memory.
+    /// The driver is ready: client version, JVM, heap limit in bytes, and whether (0 or 1) the
+    /// client reports the time that sends wait for metadata and for memory.
     pub(super) ready: Option<(String, String, u64, u8, u8)>,
     pub(super) refused: Option<String>,
     /// The response to `clock N`: N, and `System.nanoTime`.
@@ -27,7 +27,8 @@ pub(super) struct Line {
     pub(super) sent: Vec<(u32, u64)>,
     /// Errors that records in this and later lines refer to by number.
     pub(super) errors: Vec<ErrorLine>,
-    /// Created clients and their creation times. Includes clients whose creation failed, because their records have outcomes.
+    /// Created clients and their creation times. Includes clients whose creation failed, because
+    /// their records have outcomes.
     #[serde(rename = "made")]
     pub(super) created: Vec<(usize, i64)>,
     pub(super) metadata: Vec<MetadataLine>,
@@ -43,7 +44,8 @@ pub(super) struct Line {
     pub(super) unreported: u64,
     /// A producer and one of its transactions.
     pub(super) transaction: Option<(u32, Transaction)>,
-    /// Records blocked in `send`: producer, topic index, due time. `None`: not reported in this line.
+    /// Records blocked in `send`: producer, topic index, due time. `None`: not reported in this
+    /// line.
     pub(super) blocked: Option<Vec<(u32, usize, i64)>>,
     /// Clients: age of the metadata in milliseconds, free bytes of `buffer.memory`.
     pub(super) clients: Vec<(usize, Option<u64>, Option<u64>)>,
@@ -52,7 +54,8 @@ pub(super) struct Line {
     /// The evidence of all clients since it was last reported.
     pub(super) observations: Vec<Observation>,
     pub(super) warnings: Vec<Warning>,
-    /// For consumers, since the previous line: records without a due time, bytes of values, and each latency with its count.
+    /// For consumers, since the previous line: records without a due time, bytes of values, and
+    /// each latency with its count.
     pub(super) read: Option<(u64, u64, Latencies)>,
     /// For consumers: the sum of their positions, and their lag if it is known.
     pub(super) position: Option<(u64, Option<u64>)>,
@@ -68,7 +71,13 @@ pub(super) struct Line {
 
 /// A kind of error: number, `failed` or `indeterminate`, class, code, first message.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct ErrorLine(pub(super) i64, pub(super) ErrorOutcome, pub(super) String, pub(super) Option<i16>, pub(super) String);
+pub(super) struct ErrorLine(
+    pub(super) i64,
+    pub(super) ErrorOutcome,
+    pub(super) String,
+    pub(super) Option<i16>,
+    pub(super) String,
+);
 
 /// Whether an error means that the records were certainly not written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -78,9 +87,16 @@ pub(super) enum ErrorOutcome {
     Indeterminate,
 }
 
-/// A metadata event: kind, client, time, the node or update version, and the index and new partition count of each changed topic.
+/// A metadata event: kind, client, time, the node or update version, and the index and new
+/// partition count of each changed topic.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct MetadataLine(pub(super) MetadataKind, pub(super) usize, pub(super) i64, pub(super) i32, pub(super) Vec<(usize, u32)>);
+pub(super) struct MetadataLine(
+    pub(super) MetadataKind,
+    pub(super) usize,
+    pub(super) i64,
+    pub(super) i32,
+    pub(super) Vec<(usize, u32)>,
+);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -91,12 +107,19 @@ pub(super) enum MetadataKind {
     CutOff,
 }
 
-/// A wait: client, 0 for metadata or 1 for memory, end time, duration, and whether it succeeded (0 or 1).
+/// A wait: client, 0 for metadata or 1 for memory, end time, duration, and whether it succeeded (0
+/// or 1).
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct WaitLine(pub(super) usize, pub(super) u8, pub(super) i64, pub(super) u64, pub(super) u8);
+pub(super) struct WaitLine(
+    pub(super) usize,
+    pub(super) u8,
+    pub(super) i64,
+    pub(super) u64,
+    pub(super) u8,
+);
 
-/// A record: producer, topic index, partition (-1: not accepted by the client), due, send and completion times, error (0: none, -1:
-/// abandoned by its sender), and its sequence number from 0.
+/// A record: producer, topic index, partition (-1: not accepted by the client), due, send and
+/// completion times, error (0: none, -1: abandoned by its sender), and its sequence number from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct RecordLine(
     pub(super) u32,
@@ -129,17 +152,45 @@ mod tests {
             "sent":[[0,1]],"records":[[0,0,3,0,173,823742,0,9]],"late":[[173,2]],"blocked":[],"clients":[[0,null,33554432]],
             "process":[830000,84803584,24],"last":1,"t":[-5,-4]}"#;
         let line = parse(text).unwrap();
-        assert_eq!(line.errors[0], ErrorLine(1, ErrorOutcome::Indeterminate, "TimeoutException".into(), None, "Expiring \"1\"".into()));
-        assert_eq!(line.metadata[1], MetadataLine(MetadataKind::Updated, 0, 348_808, 2, vec![(0, 6)]));
+        assert_eq!(
+            line.errors[0],
+            ErrorLine(
+                1,
+                ErrorOutcome::Indeterminate,
+                "TimeoutException".into(),
+                None,
+                "Expiring \"1\"".into()
+            )
+        );
+        assert_eq!(
+            line.metadata[1],
+            MetadataLine(MetadataKind::Updated, 0, 348_808, 2, vec![(0, 6)])
+        );
         assert_eq!(line.records, [RecordLine(0, 0, 3, 0, 173, 823_742, OK, 9)]);
-        assert_eq!((line.blocked.as_deref(), line.clients[0], line.t), (Some([].as_slice()), (0, None, Some(33_554_432)), Some((-5, -4))));
-        assert_eq!(parse(br#"{"t":[7,9]}"#).unwrap(), Line { t: Some((7, 9)), ..Line::default() });
+        assert_eq!(
+            (line.blocked.as_deref(), line.clients[0], line.t),
+            (
+                Some([].as_slice()),
+                (0, None, Some(33_554_432)),
+                Some((-5, -4))
+            )
+        );
+        assert_eq!(
+            parse(br#"{"t":[7,9]}"#).unwrap(),
+            Line {
+                t: Some((7, 9)),
+                ..Line::default()
+            }
+        );
     }
 
     #[test]
     fn malformed_truncated_and_unknown_input_is_rejected() {
         let good = br#"{"records":[[0,0,3,0,173,823742,0,9]],"t":[1,2]}"#;
-        assert!((0..good.len()).all(|length| parse(&good[..length]).is_err()), "a part of a line is no line");
+        assert!(
+            (0..good.len()).all(|length| parse(&good[..length]).is_err()),
+            "a part of a line is no line"
+        );
         for bad in [
             r#"{"records":[[0,0,3,0,173,823742,0]]}"#,
             r#"{"records":[[0,0,3,0,173,823742,0,0,0]]}"#,

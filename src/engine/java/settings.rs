@@ -27,7 +27,10 @@ pub(super) fn text(
     set("producers", &group.count.to_string());
     set("share", &schedule::senders_per_client(group).to_string());
     let (load, poisson, rate, wait, every) = match group.load {
-        Load::Open { rate_per_second, arrivals } => ("OPEN", arrivals == Arrivals::Poisson, rate_per_second, 0, 0),
+        Load::Open {
+            rate_per_second,
+            arrivals,
+        } => ("OPEN", arrivals == Arrivals::Poisson, rate_per_second, 0, 0),
         Load::Max => ("MAX", false, 0.0, 0, 0),
         Load::Closed { wait, every } => ("CLOSED", false, 0.0, wait.as_micros(), every.as_micros()),
     };
@@ -39,7 +42,14 @@ pub(super) fn text(
     set("every", &every.to_string());
     set("ramp", &group.ramp.as_micros().to_string());
     set("size", &group.record.size_bytes.to_string());
-    set("keys", &group.record.keys.map_or(0, std::num::NonZeroU32::get).to_string());
+    set(
+        "keys",
+        &group
+            .record
+            .keys
+            .map_or(0, std::num::NonZeroU32::get)
+            .to_string(),
+    );
     if let Some(TransactionConfig { spec, id_prefix }) = transactions {
         for (name, value) in java_transaction(spec) {
             set(name, &value);
@@ -74,9 +84,17 @@ pub(super) fn with_client(
     Secret::new(lines)
 }
 
-/// The command that gives the driver a group's profile. A count or size of 0 means that there is none.
+/// The command that gives the driver a group's profile. A count or size of 0 means that there is
+/// none.
 pub(super) fn profile_command(planned: &LoadProfile, random_share: f64) -> String {
-    let periods = planned.schedule.iter().map(|period| format!(" {} {:?} {:?}", period.duration.as_micros(), period.from, period.to));
+    let periods = planned.schedule.iter().map(|period| {
+        format!(
+            " {} {:?} {:?}",
+            period.duration.as_micros(),
+            period.from,
+            period.to
+        )
+    });
     format!(
         "profile {} {:?} {:?} {} {}{}\n",
         planned.max_size_bytes.unwrap_or(0),
@@ -96,10 +114,18 @@ mod tests {
 
     #[test]
     fn settings_are_lines_of_a_properties_file() {
-        let mut group = group(Load::Open { rate_per_second: 0.1 + 0.2, arrivals: Arrivals::Poisson });
+        let mut group = group(Load::Open {
+            rate_per_second: 0.1 + 0.2,
+            arrivals: Arrivals::Poisson,
+        });
         group.ramp = std::time::Duration::from_millis(2_500);
-        group.config.insert("metric.reporters".into(), "a=\"ü\" \n;".into());
-        let bootstrap = [HostPort::new("127.0.0.1", 20_001), HostPort::new("127.0.0.1", 20_003)];
+        group
+            .config
+            .insert("metric.reporters".into(), "a=\"ü\" \n;".into());
+        let bootstrap = [
+            HostPort::new("127.0.0.1", 20_001),
+            HostPort::new("127.0.0.1", 20_003),
+        ];
         let text = text(&group, None, &bootstrap, &Access::default(), u64::MAX);
         let expected = "group=steady\nseed=18446744073709551615\nproducers=2\nshare=1\nload=OPEN\npoisson=true\nrate=0.30000000000000004\n\
                         wait=0\nevery=0\nramp=2500000\nsize=100\nkeys=0\ntopic.0=orders\n\
@@ -110,16 +136,46 @@ mod tests {
 
     #[test]
     fn credentials_are_included_and_redacted_in_debug_output() {
-        let credentials = Credentials { mechanism: Mechanism::ScramSha512, user: "ann".into(), password: Secret::new("pen\"cil") };
-        let parts = crate::cluster::AccessParts { authority: Some("authority".into()), certificate: None, credentials: Some(credentials) };
-        let text = text(&group(Load::Max), None, &[], &Access { parts: Some(parts), ..Access::default() }, 1);
-        let lines: Vec<&str> = text.expose().lines().filter(|line| line.starts_with("config.s")).collect();
+        let credentials = Credentials {
+            mechanism: Mechanism::ScramSha512,
+            user: "ann".into(),
+            password: Secret::new("pen\"cil"),
+        };
+        let parts = crate::cluster::AccessParts {
+            authority: Some("authority".into()),
+            certificate: None,
+            credentials: Some(credentials),
+        };
+        let text = text(
+            &group(Load::Max),
+            None,
+            &[],
+            &Access {
+                parts: Some(parts),
+                ..Access::default()
+            },
+            1,
+        );
+        let lines: Vec<&str> = text
+            .expose()
+            .lines()
+            .filter(|line| line.starts_with("config.s"))
+            .collect();
         assert_eq!(
             lines[..3],
-            ["config.security.protocol=SASL_SSL", "config.ssl.truststore.type=PEM", "config.ssl.truststore.certificates=authority"]
+            [
+                "config.security.protocol=SASL_SSL",
+                "config.ssl.truststore.type=PEM",
+                "config.ssl.truststore.certificates=authority"
+            ]
         );
         assert_eq!(lines[3], "config.sasl.mechanism=SCRAM-SHA-512");
-        assert!(lines[4].starts_with("config.sasl.jaas.config=org.apache.kafka") && lines[4].contains(r#"pen\\"cil"#), "{}", lines[4]);
+        assert!(
+            lines[4].starts_with("config.sasl.jaas.config=org.apache.kafka")
+                && lines[4].contains(r#"pen\\"cil"#),
+            "{}",
+            lines[4]
+        );
         assert!(!format!("{text:?}").contains("cil"));
     }
 }

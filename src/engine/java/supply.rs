@@ -1,7 +1,9 @@
-//! Generates the records of a Java group from templates or files, and passes them to the driver ahead of their send times.
+//! Generates the records of a Java group from templates or files, and passes them to the driver
+//! ahead of their send times.
 //!
-//! A record is the line `record PRODUCER ID KEY VALUE NAME VALUE ...`, with its key, value and headers in Base64 and `-` for null. The
-//! driver adds the ID header, because only it knows the send time in a closed loop. A record that cannot be generated is `record PRODUCER`.
+//! A record is the line `record PRODUCER ID KEY VALUE NAME VALUE ...`, with its key, value and
+//! headers in Base64 and `-` for null. The driver adds the ID header, because only it knows the
+//! send time in a closed loop. A record that cannot be generated is `record PRODUCER`.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -47,7 +49,12 @@ pub(super) struct Supply {
 }
 
 impl Supply {
-    pub(super) fn new(content: &Arc<Content>, group: &ProducerSpec, senders: &[Arc<SenderProgress>], context: &EngineContext) -> Self {
+    pub(super) fn new(
+        content: &Arc<Content>,
+        group: &ProducerSpec,
+        senders: &[Arc<SenderProgress>],
+        context: &EngineContext,
+    ) -> Self {
         let producer = |progress: &Arc<SenderProgress>| Producer {
             progress: Arc::clone(progress),
             writer: Writer::new(Arc::clone(content), context.seed, progress.producer),
@@ -56,13 +63,17 @@ impl Supply {
             line_bytes: 1,
         };
         let wanted = match group.load {
-            Load::Open { rate_per_second, .. } => rate_per_second * AHEAD_SECONDS,
+            Load::Open {
+                rate_per_second, ..
+            } => rate_per_second * AHEAD_SECONDS,
             Load::Closed { every, .. } => AHEAD_SECONDS / every.as_secs_f64(),
             Load::Max => f64::INFINITY,
         };
         Self {
             producers: senders.iter().map(producer).collect(),
-            ahead: (wanted as u64).min(AHEAD_MAX / u64::from(group.count)).max(AHEAD_MIN),
+            ahead: (wanted as u64)
+                .min(AHEAD_MAX / u64::from(group.count))
+                .max(AHEAD_MIN),
             clock: context.clock.clone(),
             active_from: context.load_start + group.active.from,
         }
@@ -76,9 +87,18 @@ impl Supply {
         loop {
             let before = text.len();
             for producer in &mut self.producers {
-                let has_more = producer.due_times.as_ref().is_none_or(|times| times.next_us() < u64::MAX);
-                if has_more && producer.supplied < producer.progress.sent() + self.ahead.min(bytes_max / producer.line_bytes).max(2) {
-                    let due = producer.due_times.as_ref().map_or(now, |times| self.active_from + Duration::from_micros(times.next_us()));
+                let has_more = producer
+                    .due_times
+                    .as_ref()
+                    .is_none_or(|times| times.next_us() < u64::MAX);
+                if has_more
+                    && producer.supplied
+                        < producer.progress.sent()
+                            + self.ahead.min(bytes_max / producer.line_bytes).max(2)
+                {
+                    let due = producer.due_times.as_ref().map_or(now, |times| {
+                        self.active_from + Duration::from_micros(times.next_us())
+                    });
                     producer.add_line(self.clock.unix_us_of(due) / 1_000, &mut text);
                 }
             }
@@ -95,9 +115,17 @@ impl Producer {
         // Writing to a string cannot fail.
         let _ = write!(text, "record {}", self.progress.producer.0);
         if self.writer.write(self.supplied, unix_ms, None).is_ok() {
-            let Written { key, value, headers, id } = self.writer.written();
+            let Written {
+                key,
+                value,
+                headers,
+                id,
+            } = self.writer.written();
             let headers = headers.iter().flat_map(|(name, value)| [Some(name), value]);
-            for field in [id.map(|id| &id[..]), key, value].into_iter().chain(headers) {
+            for field in [id.map(|id| &id[..]), key, value]
+                .into_iter()
+                .chain(headers)
+            {
                 text.push(' ');
                 match field {
                     Some(bytes) => BASE64.encode_string(bytes, text),

@@ -1,4 +1,5 @@
-//! The librdkafka engine: one `rd_kafka_t` per producer, or per `share` producers. Requires the cargo feature `librdkafka`.
+//! The librdkafka engine: one `rd_kafka_t` per producer, or per `share` producers. Requires the
+//! cargo feature `librdkafka`.
 //!
 //! It reports less than the native producer; `docs/reference/clients.md` lists the unknown metrics.
 
@@ -38,7 +39,10 @@ pub(crate) struct LibrdkafkaEngine {
 
 impl LibrdkafkaEngine {
     pub(super) const fn new(transactions: Option<TransactionConfig>) -> Self {
-        Self { transactions, access: OnceLock::new() }
+        Self {
+            transactions,
+            access: OnceLock::new(),
+        }
     }
 
     /// All settings except the client ID.
@@ -55,12 +59,20 @@ impl LibrdkafkaEngine {
         }
         // Needed for `debug` output to reach the client's context.
         config.set_log_level(RDKafkaLogLevel::Debug);
-        for (key, value) in self.access.get().into_iter().flat_map(Access::librdkafka_properties) {
+        for (key, value) in self
+            .access
+            .get()
+            .into_iter()
+            .flat_map(Access::librdkafka_properties)
+        {
             config.set(key, value.expose());
         }
         if let Some(TransactionConfig { spec, .. }) = &self.transactions {
             // Each client replaces the ID by its own.
-            config.set("transactional.id", &group.name).set("transaction.timeout.ms", spec.timeout.as_millis().to_string());
+            config.set("transactional.id", &group.name).set(
+                "transaction.timeout.ms",
+                spec.timeout.as_millis().to_string(),
+            );
         }
         config
     }
@@ -71,10 +83,16 @@ impl Engine for LibrdkafkaEngine {
         self.access.get_or_init(|| access.clone());
     }
 
-    /// Creates a client without bootstrap servers, because only librdkafka knows which settings are compatible.
+    /// Creates a client without bootstrap servers, because only librdkafka knows which settings are
+    /// compatible.
     fn check(&self, group: &ProducerSpec) -> Result<Vec<String>, EngineError> {
         let created: Result<BaseProducer, _> = self.settings(group, &[]).create();
-        created.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
+        created
+            .map(|_| Vec::new())
+            .map_err(|source| EngineError::Config {
+                group: group.name.clone(),
+                source: Box::new(source),
+            })
     }
 
     fn version(&self) -> Option<String> {
@@ -83,7 +101,11 @@ impl Engine for LibrdkafkaEngine {
 
     fn start<'a>(&'a self, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
         let bootstrap = &context.bootstrap;
-        let clients = context.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
+        let clients = context
+            .share
+            .of(&group.name, group.count)
+            .len()
+            .div_ceil(schedule::senders_per_client(group) as usize);
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let factory = LibrdkafkaFactory {
                 settings: self.settings(group, bootstrap),
@@ -94,7 +116,11 @@ impl Engine for LibrdkafkaEngine {
             };
             Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
         });
-        ready(started.map_err(|source| EngineError::Thread { group: group.name.clone(), source })).boxed()
+        ready(started.map_err(|source| EngineError::Thread {
+            group: group.name.clone(),
+            source,
+        }))
+        .boxed()
     }
 }
 

@@ -1,8 +1,8 @@
 //! A few threads that poll many librdkafka clients for outcomes and statistics.
 //!
-//! Each round polls every client, then sleeps for a millisecond unless a client has more events. Polls never wait, because the crate's
-//! `poll` spins through the last millisecond of its timeout. Clients are also created and destroyed here, because both block on
-//! librdkafka's threads.
+//! Each round polls every client, then sleeps for a millisecond unless a client has more events.
+//! Polls never wait, because the crate's `poll` spins through the last millisecond of its timeout.
+//! Clients are also created and destroyed here, because both block on librdkafka's threads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -40,12 +40,17 @@ impl Pollers {
     /// Starts the threads for this number of clients.
     pub(super) fn start(group: &str, clients: usize, clock: &Clock) -> io::Result<Self> {
         let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let mut pollers = Self { threads: Vec::new(), next: AtomicUsize::new(0) };
+        let mut pollers = Self {
+            threads: Vec::new(),
+            next: AtomicUsize::new(0),
+        };
         for number in 0..clients.clamp(1, cores.min(THREADS_MAX)) {
             let inbox = Arc::<Inbox>::default();
             pollers.threads.push(Arc::clone(&inbox));
             let clock = clock.clone();
-            thread::Builder::new().name(format!("poll-{number}-{group}")).spawn(move || run(&inbox, &clock))?;
+            thread::Builder::new()
+                .name(format!("poll-{number}-{group}"))
+                .spawn(move || run(&inbox, &clock))?;
         }
         Ok(pollers)
     }
@@ -75,7 +80,11 @@ fn run(inbox: &Inbox, clock: &Clock) {
         // Drop clients that only this thread still holds, so that they are destroyed here.
         clients.retain(|client| Arc::strong_count(client) > 1);
         if clients.is_empty() && is_closed {
-            tracing::debug!(target: "librdkafka", longest_us = longest.as_micros(), "longest interval between client polls");
+            tracing::debug!(
+                target: "librdkafka",
+                longest_us = longest.as_micros(),
+                "longest interval between client polls"
+            );
             return;
         }
         // Create one client per round, so that the outcomes of the others are not delayed for long.
@@ -89,7 +98,11 @@ fn run(inbox: &Inbox, clock: &Clock) {
         }
         polled_at = now;
         // Not `any`, which would stop at the first client.
-        let has_more = clients.iter().filter(|client| client.poll(EVENTS_PER_ROUND)).count() > 0;
+        let has_more = clients
+            .iter()
+            .filter(|client| client.poll(EVENTS_PER_ROUND))
+            .count()
+            > 0;
         if !has_more && uncreated.is_none() {
             thread::sleep(PAUSE);
         }

@@ -1,11 +1,13 @@
 //! Counts a client's Metadata requests by reason, from its log and its statistics.
 //!
-//! The log has a line for each request that is queued for a broker ("Request metadata for 1 topic(s): leader query"), but none for retries.
-//! The statistics count all sends per broker, but a broker's counters disappear with it: bootstrap addresses after the first response, and
-//! a killed broker once it leaves the metadata. The larger count per broker is therefore used, and the excess over the log has an unknown
-//! reason.
+//! The log has a line for each request that is queued for a broker ("Request metadata for 1
+//! topic(s): leader query"), but none for retries. The statistics count all sends per broker, but a
+//! broker's counters disappear with it: bootstrap addresses after the first response, and a killed
+//! broker once it leaves the metadata. The larger count per broker is therefore used, and the
+//! excess over the log has an unknown reason.
 //!
-//! Statistics can overtake log lines in librdkafka's queue, so the two are compared only when the queue is empty.
+//! Statistics can overtake log lines in librdkafka's queue, so the two are compared only when the
+//! queue is empty.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -43,7 +45,8 @@ impl Requests {
         }
     }
 
-    /// Records the current request counters per broker. [`reconcile`](Self::reconcile) compares them with the log.
+    /// Records the current request counters per broker. [`reconcile`](Self::reconcile) compares
+    /// them with the log.
     pub(super) fn counters(&mut self, counters: &BTreeMap<String, u64>) {
         self.is_unreconciled = true;
         for (name, broker) in &mut self.brokers {
@@ -60,16 +63,22 @@ impl Requests {
         }
     }
 
-    /// Attributes the excess of the counters over the log to an unknown reason. Call it after all earlier log lines are processed.
+    /// Attributes the excess of the counters over the log to an unknown reason. Call it after all
+    /// earlier log lines are processed.
     pub(super) fn reconcile(&mut self) {
         if !std::mem::take(&mut self.is_unreconciled) {
             return;
         }
-        let total: u64 = self.brokers.values().map(|broker| broker.logged.max(broker.ended + broker.current)).sum();
+        let total: u64 = self
+            .brokers
+            .values()
+            .map(|broker| broker.logged.max(broker.ended + broker.current))
+            .sum();
         let unexplained = total.saturating_sub(self.counted);
         if unexplained > 0 {
             self.counted += unexplained;
-            *self.pending.entry(reason::UNKNOWN).or_default() += i64::try_from(unexplained).unwrap_or(i64::MAX);
+            *self.pending.entry(reason::UNKNOWN).or_default() +=
+                i64::try_from(unexplained).unwrap_or(i64::MAX);
         }
     }
 
@@ -77,7 +86,12 @@ impl Requests {
     pub(super) fn take(&mut self) -> Vec<(usize, u64)> {
         let mut taken = Vec::new();
         self.pending.retain(|reason, count| {
-            taken.extend(u64::try_from(*count).ok().filter(|count| *count > 0).map(|count| (*reason, count)));
+            taken.extend(
+                u64::try_from(*count)
+                    .ok()
+                    .filter(|count| *count > 0)
+                    .map(|count| (*reason, count)),
+            );
             *count < 0
         });
         taken
@@ -91,23 +105,34 @@ impl Requests {
     }
 }
 
-/// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1 topic(s): leader query`. `marker` follows the
-/// broker, and the reason follows `colon`.
+/// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1
+/// topic(s): leader query`. `marker` follows the broker, and the reason follows `colon`.
 fn request<'a>(line: &'a str, marker: &str, colon: &str) -> Option<(&'a str, usize)> {
     let (before, after) = line.split_once(marker)?;
-    let broker = before.rsplit_once("]: ").map_or(before, |(_, broker)| broker);
-    let text = if colon.is_empty() { after } else { after.split_once(colon)?.1 };
+    let broker = before
+        .rsplit_once("]: ")
+        .map_or(before, |(_, broker)| broker);
+    let text = if colon.is_empty() {
+        after
+    } else {
+        after.split_once(colon)?.1
+    };
     Some((broker, reason_of(text)))
 }
 
 /// Maps librdkafka's reason texts. Those of consumers and admin clients do not occur.
 fn reason_of(text: &str) -> usize {
-    let text = text.strip_suffix(": full request already in-transit").unwrap_or(text);
+    let text = text
+        .strip_suffix(": full request already in-transit")
+        .unwrap_or(text);
     match text {
         "periodic topic and broker list refresh" | "periodic broker list refresh" => reason::AGE,
         "broker down" => reason::DISCONNECT,
         "connected" => reason::CONNECTED,
-        "leader query" | "partition leader query" | "query partition leaders" | "refresh unavailable topics" => reason::LEADER_QUERY,
+        "leader query"
+        | "partition leader query"
+        | "query partition leaders"
+        | "refresh unavailable topics" => reason::LEADER_QUERY,
         _ => reason::UNKNOWN,
     }
 }
@@ -117,7 +142,10 @@ mod tests {
     use super::*;
 
     fn counters(pairs: &[(&str, u64)]) -> BTreeMap<String, u64> {
-        pairs.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
+        pairs
+            .iter()
+            .map(|(name, count)| ((*name).to_owned(), *count))
+            .collect()
     }
 
     fn feed_counters(requests: &mut Requests, pairs: &[(&str, u64)]) {
@@ -145,7 +173,9 @@ mod tests {
             ("something new", reason::UNKNOWN),
         ] {
             let mut requests = Requests::default();
-            requests.line(&format!("[thrd:main]: 127.0.0.1:20001/1: Request metadata for 1 topic(s): {text}"));
+            requests.line(&format!(
+                "[thrd:main]: 127.0.0.1:20001/1: Request metadata for 1 topic(s): {text}"
+            ));
             assert_eq!(requests.take(), [(expected, 1)], "{text}");
             assert!(requests.brokers.contains_key("127.0.0.1:20001/1"));
         }
@@ -158,11 +188,17 @@ mod tests {
     fn a_skipped_request_is_not_counted() {
         let mut requests = Requests::default();
         requests.line("[thrd:main]: b/1: Request metadata for brokers only: connected");
-        requests.line("[thrd:main]: b/1: Skipping metadata request: connected: full request already in-transit");
+        requests.line(
+            "[thrd:main]: b/1: Skipping metadata request: connected: full request already \
+             in-transit",
+        );
         assert_eq!(requests.take(), []);
         requests.line("[thrd:main]: b/1: Request metadata for brokers only: connected");
         assert_eq!(requests.take(), [(reason::CONNECTED, 1)]);
-        requests.line("[thrd:main]: b/1: Skipping metadata request: connected: full request already in-transit");
+        requests.line(
+            "[thrd:main]: b/1: Skipping metadata request: connected: full request already \
+             in-transit",
+        );
         requests.line("[thrd:main]: b/1: Request metadata for brokers only: connected");
         assert_eq!(requests.take(), [], "the one before made up for it");
     }
@@ -173,7 +209,10 @@ mod tests {
         requests.line("[thrd:main]: b/bootstrap: Request metadata for brokers only: connected");
         requests.line("[thrd:main]: b/1: Request metadata for 1 topic(s): leader query");
         feed_counters(&mut requests, &[("b/1", 1)]);
-        assert_eq!(requests.take().iter().map(|(_, count)| count).sum::<u64>(), 2);
+        assert_eq!(
+            requests.take().iter().map(|(_, count)| count).sum::<u64>(),
+            2
+        );
     }
 
     #[test]
@@ -181,10 +220,17 @@ mod tests {
         let mut requests = Requests::default();
         requests.line("[thrd:main]: b/1: Request metadata for 1 topic(s): broker down");
         feed_counters(&mut requests, &[("b/1", 2)]);
-        assert_eq!(requests.take(), [(reason::DISCONNECT, 1), (reason::UNKNOWN, 1)]);
+        assert_eq!(
+            requests.take(),
+            [(reason::DISCONNECT, 1), (reason::UNKNOWN, 1)]
+        );
         feed_counters(&mut requests, &[]);
         feed_counters(&mut requests, &[("b/1", 1)]);
-        assert_eq!(requests.take(), [(reason::UNKNOWN, 1)], "its second life counts on top");
+        assert_eq!(
+            requests.take(),
+            [(reason::UNKNOWN, 1)],
+            "its second life counts on top"
+        );
         feed_counters(&mut requests, &[("b/1", 1)]);
         assert_eq!(requests.take(), []);
     }

@@ -1,4 +1,5 @@
-//! Parses the needed parts of librdkafka's statistics, one JSON document per client and second (see its `STATISTICS.md`).
+//! Parses the needed parts of librdkafka's statistics, one JSON document per client and second (see
+//! its `STATISTICS.md`).
 
 use std::collections::BTreeMap;
 
@@ -35,7 +36,8 @@ struct Partition {
     #[serde(default)]
     unknown: bool,
     leader: Option<i32>,
-    /// Records assigned to it so far. The size of its queue omits those that a broker's thread holds.
+    /// Records assigned to it so far. The size of its queue omits those that a broker's thread
+    /// holds.
     #[serde(default)]
     msgs: u64,
 }
@@ -58,30 +60,63 @@ pub(super) struct Statistics {
 
 impl Statistics {
     /// Also passes the brokers' statistics to `evidence`.
-    pub(super) fn read(text: &[u8], completed: &Completed, evidence: &mut ClientEvidence) -> Result<Self, serde_json::Error> {
+    pub(super) fn read(
+        text: &[u8],
+        completed: &Completed,
+        evidence: &mut ClientEvidence,
+    ) -> Result<Self, serde_json::Error> {
         let text: RawStatistics<'_> = serde_json::from_slice(text)?;
         evidence.statistics(text.ts, &text.brokers);
         let mut held_by_leader = BTreeMap::new();
         for (name, topic) in &text.topics {
             // A record that waits for a partition is counted again when it gets one.
-            for partition in topic.partitions.values().filter(|partition| partition.partition >= 0) {
-                let done = completed.get(*name).and_then(|topic| topic.get(&partition.partition)).copied().unwrap_or(0);
+            for partition in topic
+                .partitions
+                .values()
+                .filter(|partition| partition.partition >= 0)
+            {
+                let done = completed
+                    .get(*name)
+                    .and_then(|topic| topic.get(&partition.partition))
+                    .copied()
+                    .unwrap_or(0);
                 let leader = partition.leader.filter(|id| *id >= 0).map(BrokerId);
                 *held_by_leader.entry(leader).or_default() += partition.msgs.saturating_sub(done);
             }
         }
         let sent = |broker: &BrokerStatistics<'_>| broker.req.get("Metadata").copied();
         let count = |topic: &Topic<'_>| {
-            let known = topic.partitions.values().filter(|partition| partition.partition >= 0 && !partition.unknown);
+            let known = topic
+                .partitions
+                .values()
+                .filter(|partition| partition.partition >= 0 && !partition.unknown);
             u32::try_from(known.count()).unwrap_or(u32::MAX)
         };
         Ok(Self {
             held_by_leader,
             queue_free_bytes: text.msg_size_max.saturating_sub(text.msg_size),
-            throttle_ms: text.brokers.values().map(|broker| broker.throttle.max).max().unwrap_or(0),
-            metadata_requests: text.brokers.iter().filter_map(|(name, broker)| Some(((*name).to_owned(), sent(broker)?))).collect_tree(),
-            metadata_age_ms: text.topics.values().filter_map(|topic| u64::try_from(topic.metadata_age).ok()).filter(|age| *age > 0).max(),
-            partition_counts: text.topics.iter().map(|(name, topic)| ((*name).to_owned(), count(topic))).collect_tree(),
+            throttle_ms: text
+                .brokers
+                .values()
+                .map(|broker| broker.throttle.max)
+                .max()
+                .unwrap_or(0),
+            metadata_requests: text
+                .brokers
+                .iter()
+                .filter_map(|(name, broker)| Some(((*name).to_owned(), sent(broker)?)))
+                .collect_tree(),
+            metadata_age_ms: text
+                .topics
+                .values()
+                .filter_map(|topic| u64::try_from(topic.metadata_age).ok())
+                .filter(|age| *age > 0)
+                .max(),
+            partition_counts: text
+                .topics
+                .iter()
+                .map(|(name, topic)| ((*name).to_owned(), count(topic)))
+                .collect_tree(),
         })
     }
 }
@@ -100,7 +135,11 @@ mod tests {
         "tx":631, "txmsgs":4300918 }"#;
 
     fn read(text: &[u8]) -> Result<Statistics, serde_json::Error> {
-        Statistics::read(text, &[("orders".to_owned(), [(0, 30)].into())].into(), &mut ClientEvidence::default())
+        Statistics::read(
+            text,
+            &[("orders".to_owned(), [(0, 30)].into())].into(),
+            &mut ClientEvidence::default(),
+        )
     }
 
     #[test]
@@ -109,7 +148,10 @@ mod tests {
         let expected = Statistics {
             throttle_ms: 0,
             queue_free_bytes: 1_073_741_824 - 704_010,
-            metadata_requests: BTreeMap::from([("127.0.0.1:20001/1".to_owned(), 2), ("GroupCoordinator".to_owned(), 0)]),
+            metadata_requests: BTreeMap::from([
+                ("127.0.0.1:20001/1".to_owned(), 2),
+                ("GroupCoordinator".to_owned(), 0),
+            ]),
             partition_counts: BTreeMap::from([("orders".to_owned(), 2)]),
             metadata_age_ms: Some(3_060),
             held_by_leader: [(None, 0), (Some(BrokerId(1)), 5), (Some(BrokerId(2)), 40)].into(),
@@ -120,11 +162,17 @@ mod tests {
     #[test]
     fn there_is_no_metadata_age_before_the_first_response() {
         let text = |ages: [u64; 2]| {
-            let [one, other] = ages.map(|age| format!(r#"{{ "metadata_age": {age}, "partitions": {{}} }}"#));
-            format!(r#"{{ "msg_size": 0, "msg_size_max": 1, "brokers": {{}}, "topics": {{ "one": {one}, "other": {other} }} }}"#)
+            let [one, other] =
+                ages.map(|age| format!(r#"{{ "metadata_age": {age}, "partitions": {{}} }}"#));
+            format!(
+                r#"{{ "msg_size": 0, "msg_size_max": 1, "brokers": {{}}, "topics": {{ "one": {one}, "other": {other} }} }}"#
+            )
         };
         let age_of = |ages| read(text(ages).as_bytes()).unwrap().metadata_age_ms;
-        assert_eq!([age_of([0, 0]), age_of([0, 40]), age_of([70, 40])], [None, Some(40), Some(70)]);
+        assert_eq!(
+            [age_of([0, 0]), age_of([0, 40]), age_of([70, 40])],
+            [None, Some(40), Some(70)]
+        );
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Divides one producer's records into transactions. A thread ends each one, and the sender waits meanwhile, as an application would.
+//! Divides one producer's records into transactions. A thread ends each one, and the sender waits
+//! meanwhile, as an application would.
 
 use std::time::Duration;
 
@@ -45,18 +46,35 @@ pub(super) struct ClientParts<'a> {
 
 impl Transactions {
     pub(super) fn new(spec: TransactionSpec) -> Self {
-        Self { spec, state: Mutex::new(State::Busy) }
+        Self {
+            spec,
+            state: Mutex::new(State::Busy),
+        }
     }
 
     /// Sends a record within the open transaction.
-    pub(super) fn send(&self, now: Moment, number: u64, send: impl FnOnce() -> Result<(), TrySendError>) -> Result<(), TrySendError> {
+    pub(super) fn send(
+        &self,
+        now: Moment,
+        number: u64,
+        send: impl FnOnce() -> Result<(), TrySendError>,
+    ) -> Result<(), TrySendError> {
         match &mut *self.state.lock() {
             State::Busy => Err(TrySendError::WouldBlock(BlockedOn::Metadata)),
             State::Ended(failure) => Err(TrySendError::Failed(failure.clone())),
             State::Open(open) => send().map(|()| {
                 let number = u32::try_from(number).unwrap_or(u32::MAX);
                 let outcome = TransactionOutcome::Indeterminate;
-                let (_, open) = open.get_or_insert((now, Transaction { first: number, last: number, records: 0, outcome, duration_us: 0 }));
+                let (_, open) = open.get_or_insert((
+                    now,
+                    Transaction {
+                        first: number,
+                        last: number,
+                        records: 0,
+                        outcome,
+                        duration_us: 0,
+                    },
+                ));
                 open.last = number;
                 open.records += 1;
             }),
@@ -76,23 +94,47 @@ impl Transactions {
     }
 
     pub(super) fn run(&self, client: &ClientParts<'_>) {
-        let code = self.cycle(client).err().and_then(|error| error.rdkafka_error_code());
+        let code = self
+            .cycle(client)
+            .err()
+            .and_then(|error| error.rdkafka_error_code());
         self.fail(code.map_or_else(super::client::closed, outcome::failure));
     }
 
     fn cycle(&self, client: &ClientParts<'_>) -> KafkaResult<()> {
-        let ClientParts { producer, recorder, clock, is_closing, is_abandoned } = *client;
+        let ClientParts {
+            producer,
+            recorder,
+            clock,
+            is_closing,
+            is_abandoned,
+        } = *client;
         retry(is_closing, || producer.init_transactions(ATTEMPT_TIMEOUT))?;
         for number in 0.. {
             // The broker learns of a transaction only with its first record.
             producer.begin_transaction()?;
             *self.state.lock() = State::Open(None);
-            let is_due = || matches!(*self.state.lock(), State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration);
+            let is_due = || {
+                matches!(
+                    *self.state.lock(),
+                    State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration
+                )
+            };
             while !is_due() && !is_closing() {
                 std::thread::sleep(CHECK_INTERVAL);
             }
-            let State::Open(Some((began, open))) = std::mem::replace(&mut *self.state.lock(), State::Busy) else { break };
-            let enter = |outcome| recorder.transaction(Transaction { outcome, duration_us: clock.now().0 - began.0, ..open });
+            let State::Open(Some((began, open))) =
+                std::mem::replace(&mut *self.state.lock(), State::Busy)
+            else {
+                break;
+            };
+            let enter = |outcome| {
+                recorder.transaction(Transaction {
+                    outcome,
+                    duration_us: clock.now().0 - began.0,
+                    ..open
+                })
+            };
             enter(TransactionOutcome::Indeterminate);
             enter(end(producer, !self.spec.aborts(number), is_abandoned)?);
         }

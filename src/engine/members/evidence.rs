@@ -1,4 +1,5 @@
-//! A consumer group's evidence: what its members observe, and who joins and leaves in the coordinator's view. Pure.
+//! A consumer group's evidence: what its members observe, and who joins and leaves in the
+//! coordinator's view. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,13 @@ pub(super) struct GroupEvidence {
 }
 
 fn change(signal: Signal, node: BrokerId) -> Observation {
-    Observation { signal, node: Some(node), count: 1, max_us: 0, text: Masked::default() }
+    Observation {
+        signal,
+        node: Some(node),
+        count: 1,
+        max_us: 0,
+        text: Masked::default(),
+    }
 }
 
 impl GroupEvidence {
@@ -30,15 +37,35 @@ impl GroupEvidence {
     /// A member that has not polled for a while reports earlier seconds.
     pub(super) fn add(&mut self, at: Moment, all: impl IntoIterator<Item = Observation>) {
         if let Some((_, steady)) = self.times.filter(|(from, _)| at >= *from) {
-            self.by_second.entry(second_of(at, steady)).or_default().add_all(all);
+            self.by_second
+                .entry(second_of(at, steady))
+                .or_default()
+                .add_all(all);
         }
     }
 
     pub(super) fn list(&mut self, at: Moment, node: BrokerId, members: BTreeSet<String>) {
         let before = std::mem::take(&mut self.listed);
-        let joined = members.difference(&before).map(|member| change(Signal::MemberJoined { member: member.clone() }, node));
-        let left = before.difference(&members).map(|member| change(Signal::MemberLeft { member: member.clone() }, node));
-        self.add(self.times.map_or(at, |(from, _)| at.max(from)), joined.chain(left));
+        let joined = members.difference(&before).map(|member| {
+            change(
+                Signal::MemberJoined {
+                    member: member.clone(),
+                },
+                node,
+            )
+        });
+        let left = before.difference(&members).map(|member| {
+            change(
+                Signal::MemberLeft {
+                    member: member.clone(),
+                },
+                node,
+            )
+        });
+        self.add(
+            self.times.map_or(at, |(from, _)| at.max(from)),
+            joined.chain(left),
+        );
         self.listed = members;
     }
 
@@ -51,7 +78,11 @@ impl GroupEvidence {
     pub(super) fn take(&mut self, group: &str, second: i64) -> Vec<Evidence> {
         let later = self.by_second.split_off(&(second + 1));
         let due = std::mem::replace(&mut self.by_second, later);
-        due.into_iter().filter_map(|(second, mut observed)| observed.take(Source::Client(group.to_owned()), second)).collect()
+        due.into_iter()
+            .filter_map(|(second, mut observed)| {
+                observed.take(Source::Client(group.to_owned()), second)
+            })
+            .collect()
     }
 }
 
@@ -64,14 +95,28 @@ mod tests {
     }
 
     fn signals(evidence: &mut GroupEvidence, second: i64) -> Vec<(i64, Signal)> {
-        let of_second = |Evidence { second, observations, .. }| observations.into_iter().map(move |one: Observation| (second, one.signal));
-        evidence.take("g", second).into_iter().flat_map(of_second).collect()
+        let of_second = |Evidence {
+                             second,
+                             observations,
+                             ..
+                         }| {
+            observations
+                .into_iter()
+                .map(move |one: Observation| (second, one.signal))
+        };
+        evidence
+            .take("g", second)
+            .into_iter()
+            .flat_map(of_second)
+            .collect()
     }
 
     #[test]
     fn members_join_and_leave_by_id_from_the_start_of_the_load_until_the_group_closes() {
         let ids = |ids: &[&str]| ids.iter().map(|id| (*id).to_owned()).collect();
-        let joined = |id: &str| Signal::MemberJoined { member: id.to_owned() };
+        let joined = |id: &str| Signal::MemberJoined {
+            member: id.to_owned(),
+        };
         let mut evidence = GroupEvidence::default();
         evidence.list(at(100), BrokerId(1), ids(&["early"]));
         evidence.list(at(200), BrokerId(1), ids(&["a", "b"]));
@@ -81,16 +126,44 @@ mod tests {
         assert_eq!(signals(&mut evidence, 0), []);
         evidence.close();
         evidence.list(at(3_200), BrokerId(2), ids(&[]));
-        assert_eq!(signals(&mut evidence, 1), [(1, joined("c")), (1, Signal::MemberLeft { member: "b".to_owned() })]);
+        assert_eq!(
+            signals(&mut evidence, 1),
+            [
+                (1, joined("c")),
+                (
+                    1,
+                    Signal::MemberLeft {
+                        member: "b".to_owned()
+                    }
+                )
+            ]
+        );
     }
 
     #[test]
     fn a_late_report_keeps_its_second_and_steps_of_the_protocol_are_no_errors() {
-        let error = |api, code| change(Signal::Error { api: Some(api), code }, BrokerId(1));
+        let error = |api, code| {
+            change(
+                Signal::Error {
+                    api: Some(api),
+                    code,
+                },
+                BrokerId(1),
+            )
+        };
         let mut evidence = GroupEvidence::default();
         evidence.begin(at(1_000), at(1_000));
         evidence.add(at(900), [error(1, 6)]);
         evidence.add(at(3_500), [error(11, 79), error(12, 27), error(8, 27)]);
-        assert_eq!(signals(&mut evidence, 7), [(2, Signal::Error { api: Some(8), code: 27 })]);
+        assert_eq!(
+            signals(&mut evidence, 7),
+            [(
+                2,
+                Signal::Error {
+                    api: Some(8),
+                    code: 27
+                }
+            )]
+        );
     }
 }

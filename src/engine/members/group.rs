@@ -48,13 +48,28 @@ impl Group {
     }
 
     pub(super) fn settings(&self, member: u32) -> Settings {
-        let GroupSpec { name, topics, process, on_assign, commit, output, transaction, .. } = self.spec.clone();
+        let GroupSpec {
+            name,
+            topics,
+            process,
+            on_assign,
+            commit,
+            output,
+            transaction,
+            ..
+        } = self.spec.clone();
         // The proxy finds a connection's group in its client ID.
         let client = format!("{name}-{member}");
         let with_connection = |own: Vec<(&str, String)>| {
-            let shared =
-                self.connection.iter().map(|(key, value)| (*key, value.expose().to_owned())).chain([("client.id", client.clone())]);
-            shared.chain(own).map(|(key, value)| (key.to_owned(), value)).collect_tree::<BTreeMap<_, _>>()
+            let shared = self
+                .connection
+                .iter()
+                .map(|(key, value)| (*key, value.expose().to_owned()))
+                .chain([("client.id", client.clone())]);
+            shared
+                .chain(own)
+                .map(|(key, value)| (key.to_owned(), value))
+                .collect_tree::<BTreeMap<_, _>>()
         };
         let mut consumer = with_connection(vec![("group.id", self.id.clone())]);
         consumer.extend(consumer_config::of_member(&self.spec, member));
@@ -62,19 +77,42 @@ impl Group {
         if let Some(spec) = transaction {
             producer.extend([
                 ("transactional.id", format!("{}{client}", self.prefix)),
-                ("transaction.timeout.ms", spec.timeout.as_millis().to_string()),
+                (
+                    "transaction.timeout.ms",
+                    spec.timeout.as_millis().to_string(),
+                ),
             ]);
         }
-        Settings { group: name, topics, process, on_assign, commit, output, transaction, consumer, producer: with_connection(producer) }
+        Settings {
+            group: name,
+            topics,
+            process,
+            on_assign,
+            commit,
+            output,
+            transaction,
+            consumer,
+            producer: with_connection(producer),
+        }
     }
 
     fn live_members(&self) -> Vec<u32> {
-        self.tracker().processes.iter().filter(|process| process.state != ProcessState::Exited).map(|process| process.member).collect()
+        self.tracker()
+            .processes
+            .iter()
+            .filter(|process| process.state != ProcessState::Exited)
+            .map(|process| process.member)
+            .collect()
     }
 
     /// Paused members are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
-        let stop = |member| Arc::clone(self).act(member, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(member, Act::Kill)).ok();
+        let stop = |member| {
+            Arc::clone(self)
+                .act(member, Act::Stop(grace))
+                .or_else(|_| Arc::clone(self).act(member, Act::Kill))
+                .ok()
+        };
         join_all(self.live_members().into_iter().filter_map(stop)).await;
     }
 }
@@ -92,8 +130,12 @@ impl Members for Group {
         use ProcessState::*;
         let (reply, replied) = oneshot::channel();
         let mut tracker = self.tracker();
-        let current = tracker.process_of(member).map(|process| (process, tracker.processes[process].state));
-        let no_op = |state: &str| ActError::NoOp(format!("member `{}/{member}` is {state}", self.spec.name));
+        let current = tracker
+            .process_of(member)
+            .map(|process| (process, tracker.processes[process].state));
+        let no_op = |state: &str| {
+            ActError::NoOp(format!("member `{}/{member}` is {state}", self.spec.name))
+        };
         if let Some((process, state)) = current.filter(|(_, state)| *state != Exited) {
             let next = match (act, state) {
                 (Act::Kill, _) => Killed,
@@ -103,17 +145,27 @@ impl Members for Group {
                 _ => return Err(no_op(&format!("{state:?}").to_lowercase())),
             };
             let sent = self.supervisors.lock()[&member].try_send((act, reply));
-            sent.map_err(|_| ActError::Failed("the member is exiting or has not reacted to earlier steps".to_owned()))?;
+            sent.map_err(|_| {
+                ActError::Failed(
+                    "the member is exiting or has not reacted to earlier steps".to_owned(),
+                )
+            })?;
             tracker.set_state(self.clock.now(), process, next);
         } else if act == Act::Start {
             let (tx, acts) = mpsc::channel(ACTS_MAX);
             let process = tracker.add_process(self.clock.now(), member);
             self.supervisors.lock().insert(member, tx);
-            self.runtime.spawn(Supervisor::new(Arc::clone(&self), member, process, reply).run(acts));
+            self.runtime
+                .spawn(Supervisor::new(Arc::clone(&self), member, process, reply).run(acts));
         } else {
             return Err(no_op("not running"));
         }
-        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the member exited first".to_owned())).map_err(ActError::Failed) }))
+        Ok(Box::pin(async {
+            replied
+                .await
+                .unwrap_or_else(|_| Err("the member exited first".to_owned()))
+                .map_err(ActError::Failed)
+        }))
     }
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {

@@ -35,25 +35,45 @@ pub(super) struct RunningGroups {
 }
 
 impl RunningGroups {
-    pub(super) fn start(thread: TaskThread, groups: Vec<Arc<Group>>, context: &EngineContext) -> Self {
+    pub(super) fn start(
+        thread: TaskThread,
+        groups: Vec<Arc<Group>>,
+        context: &EngineContext,
+    ) -> Self {
         for group in &groups {
             let mut tracker = group.tracker();
             let now = context.clock.now();
             tracker.begin(now, context.steady, &group.id);
-            tracker.evidence.begin(now.max(context.load_start), context.steady);
+            tracker
+                .evidence
+                .begin(now.max(context.load_start), context.steady);
         }
         let closed = CancellationToken::new();
-        let reporting = thread.runtime.spawn(report(groups.clone(), context.clone(), closed.clone()));
-        Self { groups, context: context.clone(), closed, reporting, _thread: thread }
+        let reporting =
+            thread
+                .runtime
+                .spawn(report(groups.clone(), context.clone(), closed.clone()));
+        Self {
+            groups,
+            context: context.clone(),
+            closed,
+            reporting,
+            _thread: thread,
+        }
     }
 
     async fn drained(&self) {
         let mut sending_at = self.context.clock.now();
         let is_drained = |group: &Arc<Group>, sending_at| {
             let tracker = group.tracker();
-            tracker.is_drained() && self.context.clock.now() >= tracker.written_at.max(sending_at) + QUIET
+            tracker.is_drained()
+                && self.context.clock.now() >= tracker.written_at.max(sending_at) + QUIET
         };
-        while !self.groups.iter().all(|group| is_drained(group, sending_at)) {
+        while !self
+            .groups
+            .iter()
+            .all(|group| is_drained(group, sending_at))
+        {
             if self.context.ledger.service.has_overdue_records() {
                 sending_at = self.context.clock.now();
             }
@@ -64,7 +84,14 @@ impl RunningGroups {
 
 async fn report(
     groups: Vec<Arc<Group>>,
-    EngineContext { clock, events, load_start, steady, ledger, .. }: EngineContext,
+    EngineContext {
+        clock,
+        events,
+        load_start,
+        steady,
+        ledger,
+        ..
+    }: EngineContext,
     closed: CancellationToken,
 ) {
     let flush = |group: &Group| {
@@ -81,18 +108,30 @@ async fn report(
             }
         }
     });
-    let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, _| {
-        for group in &groups {
-            let mut tracker = group.tracker();
-            for evidence in tracker.evidence.take(&group.spec.name, second) {
-                events.emit(at, evidence.into_event());
+    let seconds = each_second(
+        &clock,
+        clock.now().max(load_start),
+        steady,
+        &closed,
+        |second, at, _| {
+            for group in &groups {
+                let mut tracker = group.tracker();
+                for evidence in tracker.evidence.take(&group.spec.name, second) {
+                    events.emit(at, evidence.into_event());
+                }
+                events.emit(
+                    at,
+                    Event::ConsumerSecond(Box::new(tracker.take_second(second, at))),
+                );
             }
-            events.emit(at, Event::ConsumerSecond(Box::new(tracker.take_second(second, at))));
-        }
-    });
+        },
+    );
     tokio::join!(samples, seconds);
     for group in &groups {
-        let history = GroupHistory { has_transactions: group.has_transactions, ..group.tracker().finish(clock.now()) };
+        let history = GroupHistory {
+            has_transactions: group.has_transactions,
+            ..group.tracker().finish(clock.now())
+        };
         ledger.claims().groups.push(history);
         flush(group);
     }
@@ -110,7 +149,11 @@ impl GroupHandle for RunningGroups {
                 group.tracker().close(self.context.clock.now());
             }
             let grace = GRACE.min(drain / 2);
-            let _ = timeout(grace + KILL_TIMEOUT, join_all(self.groups.iter().map(|group| group.stop_all(grace)))).await;
+            let _ = timeout(
+                grace + KILL_TIMEOUT,
+                join_all(self.groups.iter().map(|group| group.stop_all(grace))),
+            )
+            .await;
             // The witness reads the last commits.
             sleep(drain.min(2 * POLL_INTERVAL)).await;
             self.closed.cancel();

@@ -1,4 +1,5 @@
-//! `[[consumer-groups]]` as a workload. The groups form during `prepare`, so the load starts on stable groups.
+//! `[[consumer-groups]]` as a workload. The groups form during `prepare`, so the load starts on
+//! stable groups.
 //!
 //! ```text
 //! member process -> supervisor -> output \
@@ -59,49 +60,105 @@ struct Groups<'a> {
 }
 
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    let groups = Groups { plan, wires: Mutex::default(), formed: OnceLock::new(), thread: Mutex::default() };
-    if plan.groups.is_empty() { Vec::new() } else { vec![Ok(Box::new(groups))] }
+    let groups = Groups {
+        plan,
+        wires: Mutex::default(),
+        formed: OnceLock::new(),
+        thread: Mutex::default(),
+    };
+    if plan.groups.is_empty() {
+        Vec::new()
+    } else {
+        vec![Ok(Box::new(groups))]
+    }
 }
 
 /// Whether a transactional client of the plan writes to the topic.
 fn is_transactional(plan: &Scenario, topic: &TopicName) -> bool {
-    plan.groups.iter().any(|spec| spec.transaction.is_some() && spec.output.as_ref() == Some(topic))
-        || plan.producers.iter().any(|group| group.transaction.is_some() && group.topics.contains(topic))
+    plan.groups
+        .iter()
+        .any(|spec| spec.transaction.is_some() && spec.output.as_ref() == Some(topic))
+        || plan
+            .producers
+            .iter()
+            .any(|group| group.transaction.is_some() && group.topics.contains(topic))
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {
-    EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: false }
+    EngineError::ConsumerGroup {
+        group: spec.name.clone(),
+        reason,
+        is_plan_fault: false,
+    }
 }
 
 impl Workload for Groups<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         for spec in &self.plan.groups {
             registry::engine(spec.engine)?;
-            let rejected = |reason| EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: true };
+            let rejected = |reason| EngineError::ConsumerGroup {
+                group: spec.name.clone(),
+                reason,
+                is_plan_fault: true,
+            };
             // `--kafka` can have changed the version since the plan was checked.
-            if let Some(rejection) = consumer_config::validate(spec, &self.plan.cluster.kafka, &self.plan.cluster.config).pop() {
+            if let Some(rejection) =
+                consumer_config::validate(spec, &self.plan.cluster.kafka, &self.plan.cluster.config)
+                    .pop()
+            {
                 return Err(rejected(rejection.to_string()));
             }
             #[cfg(feature = "librdkafka")]
             if spec.engine == EngineKind::Librdkafka {
-                let config = crate::member::program::consumer_config(&consumer_config::of_member(spec, 0));
-                config.create::<rdkafka::consumer::BaseConsumer>().map_err(|error| rejected(error.to_string()))?;
+                let config =
+                    crate::member::program::consumer_config(&consumer_config::of_member(spec, 0));
+                config
+                    .create::<rdkafka::consumer::BaseConsumer>()
+                    .map_err(|error| rejected(error.to_string()))?;
             }
         }
         Ok(Vec::new())
     }
 
     fn needs(&self) -> &[Capability] {
-        if self.plan.groups.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
+        if self
+            .plan
+            .groups
+            .iter()
+            .any(|spec| spec.engine == EngineKind::Java)
+        {
+            &[Capability::ClientContainers]
+        } else {
+            &[]
+        }
     }
 
-    fn prepare<'a>(&'a self, context @ SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(
+        &'a self,
+        context @ SetupContext { cluster, clock, .. }: SetupContext<'a>,
+    ) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let thread = TaskThread::start("chaos-members")
-                .map_err(|error| failed(&self.plan.groups[0], format!("cannot start a thread: {error}")))?;
-            let groups = try_join_all(self.plan.groups.iter().map(|spec| self.form(spec, context, &thread))).await?;
-            for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
-                thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
+            let thread = TaskThread::start("chaos-members").map_err(|error| {
+                failed(
+                    &self.plan.groups[0],
+                    format!("cannot start a thread: {error}"),
+                )
+            })?;
+            let groups = try_join_all(
+                self.plan
+                    .groups
+                    .iter()
+                    .map(|spec| self.form(spec, context, &thread)),
+            )
+            .await?;
+            for broker in cluster
+                .nodes()
+                .iter()
+                .filter(|node| node.client_listener.is_some())
+            {
+                thread
+                    .runtime
+                    .spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
             }
             self.formed.get_or_init(|| groups);
             *self.thread.lock() = Some(thread);
@@ -109,27 +166,57 @@ impl Workload for Groups<'_> {
         })
     }
 
-    /// Groups are also listed as consumers, which gives them end-to-end latency and `consumers.csv`.
+    /// Groups are also listed as consumers, which gives them end-to-end latency and
+    /// `consumers.csv`.
     fn describe(&self, run: &mut RunStarted) {
-        let info =
-            |spec: &GroupSpec| ConsumerInfo { name: spec.name.clone(), topics: spec.topics.iter().map(ToString::to_string).collect() };
+        let info = |spec: &GroupSpec| ConsumerInfo {
+            name: spec.name.clone(),
+            topics: spec.topics.iter().map(ToString::to_string).collect(),
+        };
         run.consumers.extend(self.plan.groups.iter().map(info));
         run.versions
-            .extend(self.formed().iter().filter_map(|group| Some((group.spec.engine.name().to_owned(), group.tracker().version.clone()?))));
+            .extend(self.formed().iter().filter_map(|group| {
+                Some((
+                    group.spec.engine.name().to_owned(),
+                    group.tracker().version.clone()?,
+                ))
+            }));
     }
 
     fn register(&self, control: &mut Control) {
-        control.groups.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
+        control.groups.extend(
+            self.formed()
+                .iter()
+                .map(|group| (group.spec.name.clone(), Arc::clone(group) as _)),
+        );
         for wire in self.wires.lock().iter() {
             wire.register(control);
         }
     }
 
-    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let thread =
-            self.thread.lock().take().ok_or_else(|| failed(&self.plan.groups[0], "it was started before it was prepared".to_owned()));
+    fn start<'a>(
+        &'a self,
+        _: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
+        let thread = self.thread.lock().take().ok_or_else(|| {
+            failed(
+                &self.plan.groups[0],
+                "it was started before it was prepared".to_owned(),
+            )
+        });
         let wires = self.wires.lock().clone();
-        Box::pin(async { Ok(traffic::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
+        Box::pin(async {
+            Ok(traffic::observed(
+                Box::new(RunningGroups::start(
+                    thread?,
+                    self.formed().to_vec(),
+                    context,
+                )),
+                wires,
+                context,
+            ))
+        })
     }
 }
 
@@ -138,12 +225,30 @@ impl Groups<'_> {
         self.formed.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn form(&self, spec: &GroupSpec, context: SetupContext<'_>, thread: &TaskThread) -> Result<Arc<Group>, EngineError> {
-        let SetupContext { cluster, clock, workers, .. } = context;
+    async fn form(
+        &self,
+        spec: &GroupSpec,
+        context: SetupContext<'_>,
+        thread: &TaskThread,
+    ) -> Result<Arc<Group>, EngineError> {
+        let SetupContext {
+            cluster,
+            clock,
+            workers,
+            ..
+        } = context;
         let (mut launcher, security): (_, fn(&Access) -> _) = if spec.engine == EngineKind::Java {
-            let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
+            let host = cluster.guests().ok_or_else(|| {
+                failed(spec, "this cluster cannot run client containers".to_owned())
+            })?;
             let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
-            (Launcher::Container { host: Box::new(host), image }, Access::java_properties)
+            (
+                Launcher::Container {
+                    host: Box::new(host),
+                    image,
+                },
+                Access::java_properties,
+            )
         } else if let Some(workers) = workers.filter(|workers| workers.runs(&spec.name)) {
             // A worker adds its own credentials.
             (Launcher::Remote(Arc::clone(workers)), |_| Vec::new())
@@ -153,10 +258,16 @@ impl Groups<'_> {
         let mut bootstrap = load_bootstrap(cluster.nodes());
         let mut access = cluster.access();
         if let Some(own) = &spec.bootstrap {
-            bootstrap = super::bootstrap::resolve(own, cluster.nodes()).map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
+            bootstrap = super::bootstrap::resolve(own, cluster.nodes())
+                .map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
         }
         if self.plan.observed.contains(&spec.name) {
-            let (wire, of_proxy) = Wire::of_group(self.plan, (&spec.name, spec.engine), Role::Complete, context)?;
+            let (wire, of_proxy) = Wire::of_group(
+                self.plan,
+                (&spec.name, spec.engine),
+                Role::Complete,
+                context,
+            )?;
             bootstrap = wire.bootstrap(None)?;
             access = of_proxy;
             if let Launcher::Container { host, .. } = &mut launcher {
@@ -168,17 +279,35 @@ impl Groups<'_> {
         let bootstrap: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
         connection.push(("bootstrap.servers", Secret::new(bootstrap.join(","))));
         let mut partitions = Vec::new();
-        for topic in self.plan.topics.iter().filter(|topic| spec.topics.contains(&topic.name)) {
+        for topic in self
+            .plan
+            .topics
+            .iter()
+            .filter(|topic| spec.topics.contains(&topic.name))
+        {
             let indexes = (0..topic.partitions.cast_signed()).map(PartitionIndex);
-            partitions.extend(indexes.map(|partition| TopicPartition { topic: topic.name.clone(), partition }));
+            partitions.extend(indexes.map(|partition| TopicPartition {
+                topic: topic.name.clone(),
+                partition,
+            }));
         }
-        let id = Witness::new(cluster, clock).establish(&format!("{}{}", self.plan.prefix(), spec.name), &partitions).await;
-        let pause_min = self.plan.outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
+        let id = Witness::new(cluster, clock)
+            .establish(&format!("{}{}", self.plan.prefix(), spec.name), &partitions)
+            .await;
+        let pause_min = self
+            .plan
+            .outage_threshold
+            .map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
         let group = Arc::new(Group {
-            id: id.map_err(|error| failed(spec, format!("cannot commit its initial offsets: {error}")))?,
+            id: id.map_err(|error| {
+                failed(spec, format!("cannot commit its initial offsets: {error}"))
+            })?,
             spec: spec.clone(),
             prefix: self.plan.prefix(),
-            has_transactions: spec.topics.iter().any(|topic| is_transactional(self.plan, topic)),
+            has_transactions: spec
+                .topics
+                .iter()
+                .any(|topic| is_transactional(self.plan, topic)),
             launcher,
             connection,
             clock: clock.clone(),
@@ -187,31 +316,41 @@ impl Groups<'_> {
             supervisors: Mutex::default(),
             size: spec.count.into(),
         });
-        thread.runtime.spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
+        thread
+            .runtime
+            .spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
         // A member that cannot start is reported as a failure.
         for member in 0..spec.count {
             drop(Arc::clone(&group).act(member, Act::Start));
         }
-        wait_until_stable(&group).await.map_err(|reason| failed(spec, reason))?;
+        wait_until_stable(&group)
+            .await
+            .map_err(|reason| failed(spec, reason))?;
         Ok(group)
     }
 }
 
 async fn wait_until_stable(group: &Group) -> Result<(), String> {
     let began = group.clock.now();
-    let within = FORM_TIMEOUT + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4;
+    let within =
+        FORM_TIMEOUT + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4;
     while let Err(reason) = group.stable_since(began) {
         if let Some(failure) = &group.tracker().failure {
             return Err(failure.describe(&group.spec.name));
         }
         if group.clock.now() >= began + within {
-            let hint = if group.spec.uses_consumer_protocol() && group.spec.engine == EngineKind::Librdkafka {
+            let hint = if group.spec.uses_consumer_protocol()
+                && group.spec.engine == EngineKind::Librdkafka
+            {
                 ", and that the coordinator responds within `group.consumer.heartbeat.interval.ms`"
             } else {
                 ""
             };
             let seconds = within.as_secs();
-            return Err(format!("not stable after {seconds} s: {reason}; check that `on-assign` is below `max.poll.interval.ms`{hint}"));
+            return Err(format!(
+                "not stable after {seconds} s: {reason}; check that `on-assign` is below \
+                 `max.poll.interval.ms`{hint}"
+            ));
         }
         tokio::time::sleep(POLL_INTERVAL / 4).await;
     }

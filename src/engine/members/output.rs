@@ -1,4 +1,5 @@
-//! Splits a member's output into events with times on our clock, and keeps its last lines for a failure report. Pure.
+//! Splits a member's output into events with times on our clock, and keeps its last lines for a
+//! failure report. Pure.
 
 use std::collections::VecDeque;
 
@@ -27,25 +28,42 @@ pub(super) struct OutputParser {
 
 impl OutputParser {
     pub(super) fn new(masker: Masker) -> Self {
-        Self { masker, ..Self::default() }
+        Self {
+            masker,
+            ..Self::default()
+        }
     }
 
     fn printable(&self, line: &[u8]) -> Masked {
-        self.masker.clone().mask(String::from_utf8_lossy(&line[..line.len().min(MASKED_BYTES)]).trim()).excerpt(0, KEPT_CHARS)
+        self.masker
+            .clone()
+            .mask(String::from_utf8_lossy(&line[..line.len().min(MASKED_BYTES)]).trim())
+            .excerpt(0, KEPT_CHARS)
     }
 
-    /// Calls `each` for every complete line. An invalid line does not affect the following ones; the first is returned as the error.
-    pub(super) fn events(&mut self, now: Moment, bytes: &[u8], mut each: impl FnMut(Moment, MemberEvent)) -> Result<(), String> {
+    /// Calls `each` for every complete line. An invalid line does not affect the following ones;
+    /// the first is returned as the error.
+    pub(super) fn events(
+        &mut self,
+        now: Moment,
+        bytes: &[u8],
+        mut each: impl FnMut(Moment, MemberEvent),
+    ) -> Result<(), String> {
         let mut result = Ok(());
         for chunk in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(chunk);
             let parsed = match self.line.trim_ascii() {
-                _ if self.line.len() > LINE_BYTES_MAX => Err(format!("longer than {} MiB", LINE_BYTES_MAX >> 20)),
+                _ if self.line.len() > LINE_BYTES_MAX => {
+                    Err(format!("longer than {} MiB", LINE_BYTES_MAX >> 20))
+                }
                 text if text.is_empty() || !chunk.ends_with(b"\n") => continue,
                 text => Line::parse(text),
             };
             match parsed {
-                Ok(Line { event, clock_us }) => each(clock_us.map_or(now, |clock_us| self.moment(now, clock_us)), event),
+                Ok(Line { event, clock_us }) => each(
+                    clock_us.map_or(now, |clock_us| self.moment(now, clock_us)),
+                    event,
+                ),
                 Err(reason) => {
                     result = result.and(Err(format!(
                         "wrote an invalid line ({}): {}",
@@ -61,7 +79,8 @@ impl OutputParser {
     }
 
     fn moment(&mut self, now: Moment, clock_us: i64) -> Moment {
-        let offset_us = (now.0.cast_signed() - clock_us).min(self.clock_offset_us.unwrap_or(i64::MAX));
+        let offset_us =
+            (now.0.cast_signed() - clock_us).min(self.clock_offset_us.unwrap_or(i64::MAX));
         self.clock_offset_us = Some(offset_us);
         Moment((clock_us + offset_us).max(0).unsigned_abs())
     }
@@ -75,11 +94,16 @@ impl OutputParser {
                 is_confirmed = true;
                 continue;
             }
-            self.error_line.extend(chunk.iter().take(MASKED_BYTES.saturating_sub(self.error_line.len())));
+            self.error_line.extend(
+                chunk
+                    .iter()
+                    .take(MASKED_BYTES.saturating_sub(self.error_line.len())),
+            );
             if chunk.ends_with(b"\n") {
                 let line = std::mem::take(&mut self.error_line);
                 self.errors.push_back(self.printable(&line));
-                self.errors.drain(..self.errors.len().saturating_sub(KEPT_LINES));
+                self.errors
+                    .drain(..self.errors.len().saturating_sub(KEPT_LINES));
             }
         }
         is_confirmed
@@ -91,7 +115,12 @@ impl OutputParser {
 
     /// The end of standard output, then that of standard error.
     pub(super) fn last_lines(&self) -> Vec<Masked> {
-        let lines = [self.printable(&self.last_line), self.printable(&self.line)].into_iter().chain(self.errors.clone());
-        lines.chain([self.printable(&self.error_line)]).filter(|line| !line.is_empty()).collect()
+        let lines = [self.printable(&self.last_line), self.printable(&self.line)]
+            .into_iter()
+            .chain(self.errors.clone());
+        lines
+            .chain([self.printable(&self.error_line)])
+            .filter(|line| !line.is_empty())
+            .collect()
     }
 }

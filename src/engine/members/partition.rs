@@ -1,4 +1,5 @@
-//! One partition as a consumer group sees it: its offsets, its owner, what was processed, and when it paused. Pure.
+//! One partition as a consumer group sees it: its offsets, its owner, what was processed, and when
+//! it paused. Pure.
 
 use crate::audit::consumed::ProcessedRange;
 use crate::clock::Moment;
@@ -6,7 +7,8 @@ use crate::engine::witness::{Ends, POLL_INTERVAL, STALE_AFTER};
 use crate::ids::TopicPartition;
 use crate::record::groups::Pause;
 
-/// A period without processing. Retries can reorder records, so the one that waited longest may not be the one that ended it.
+/// A period without processing. Retries can reorder records, so the one that waited longest may not
+/// be the one that ended it.
 #[derive(Debug)]
 pub(super) struct Silence {
     pub(super) until: Moment,
@@ -19,11 +21,20 @@ pub(super) struct Silence {
 impl Silence {
     /// The longer pause that a record with this due time proves.
     pub(super) fn extend(&mut self, due: Moment, min_us: i64) -> Option<(Moment, Pause)> {
-        let for_us = Some(self.until.micros_from(due).min(self.whole.for_us)).filter(|us| *us >= self.recorded_us + min_us)?;
-        let [unavailable_us, blocked_us] =
-            [self.whole.unavailable_us, self.whole.blocked_us].map(|us| (us + for_us - self.whole.for_us).max(0));
+        let for_us = Some(self.until.micros_from(due).min(self.whole.for_us))
+            .filter(|us| *us >= self.recorded_us + min_us)?;
+        let [unavailable_us, blocked_us] = [self.whole.unavailable_us, self.whole.blocked_us]
+            .map(|us| (us + for_us - self.whole.for_us).max(0));
         self.recorded_us = for_us;
-        Some((self.until, Pause { for_us, unavailable_us, blocked_us, ..self.whole.clone() }))
+        Some((
+            self.until,
+            Pause {
+                for_us,
+                unavailable_us,
+                blocked_us,
+                ..self.whole.clone()
+            },
+        ))
     }
 }
 
@@ -57,7 +68,9 @@ pub(super) struct Partition {
 
 impl Partition {
     pub(super) fn ends(&self, now: Moment) -> Option<Ends> {
-        self.ends.filter(|(_, at)| now.since(*at) <= STALE_AFTER).map(|(ends, _)| ends)
+        self.ends
+            .filter(|(_, at)| now.since(*at) <= STALE_AFTER)
+            .map(|(ends, _)| ends)
     }
 
     /// Returns the start of a wait behind an open transaction that has just ended.
@@ -75,7 +88,10 @@ impl Partition {
                 self.blocked_until = at + POLL_INTERVAL;
             }
         }
-        let has_moved = self.ends.replace((ends, at)).is_some_and(|(before, _)| before.last_stable != ends.last_stable);
+        let has_moved = self
+            .ends
+            .replace((ends, at))
+            .is_some_and(|(before, _)| before.last_stable != ends.last_stable);
         let is_blocked = ends.last_stable < ends.high_watermark;
         let ended = self.blocked_since.take_if(|_| has_moved || !is_blocked);
         if is_blocked {
@@ -86,21 +102,42 @@ impl Partition {
 
     /// Whether unread records were there when the leader last responded.
     pub(super) fn has_backlog(&self) -> bool {
-        !self.is_deleted && self.ends.is_some_and(|(ends, _)| ends.high_watermark > self.position)
+        !self.is_deleted
+            && self
+                .ends
+                .is_some_and(|(ends, _)| ends.high_watermark > self.position)
     }
 
-    /// The wait that ends at `until`, for a record that was due at `due`. Without that time, it begins when a poll first saw a backlog.
-    pub(super) fn pause(&self, partition: &TopicPartition, due: Option<Moment>, until: Moment) -> Option<Pause> {
+    /// The wait that ends at `until`, for a record that was due at `due`. Without that time, it
+    /// begins when a poll first saw a backlog.
+    pub(super) fn pause(
+        &self,
+        partition: &TopicPartition,
+        due: Option<Moment>,
+        until: Moment,
+    ) -> Option<Pause> {
         let from = match self.processed {
             Some((_, last)) => due.or(self.backlog_since)?.max(last),
             // The first records of a new partition may have been skipped.
             None => due.into_iter().chain(self.backlog_since).min()?,
         };
         let part = |end: Moment| end.min(until).micros_from(from).max(0);
-        let unavailable_us = part(if self.ends(until).is_some() { self.unavailable_until } else { until });
+        let unavailable_us = part(if self.ends(until).is_some() {
+            self.unavailable_until
+        } else {
+            until
+        });
         let partition = partition.clone();
         let blocked_us = part(self.blocked_until);
-        Some(Pause { partition, for_us: part(until), unavailable_us, blocked_us, busy_us: 0, was_polling: false, resumed: true })
+        Some(Pause {
+            partition,
+            for_us: part(until),
+            unavailable_us,
+            blocked_us,
+            busy_us: 0,
+            was_polling: false,
+            resumed: true,
+        })
     }
 
     pub(super) fn advance(&mut self, process: usize, at: Moment, position: i64) {

@@ -1,4 +1,5 @@
-//! Supervises one member process from launch to exit: reads its output, applies actions, and reports unplanned failures.
+//! Supervises one member process from launch to exit: reads its output, applies actions, and
+//! reports unplanned failures.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +50,12 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(group: Arc<Group>, member: u32, process: usize, reply: Reply) -> Self {
-        let masker = Masker::new(masking::secrets_of(group.connection.iter().map(|(name, value)| (*name, value.expose()))));
+        let masker = Masker::new(masking::secrets_of(
+            group
+                .connection
+                .iter()
+                .map(|(name, value)| (*name, value.expose())),
+        ));
         Self {
             group,
             member,
@@ -65,9 +71,17 @@ impl Supervisor {
     }
 
     pub(super) async fn run(mut self, acts: mpsc::Receiver<(Act, Reply)>) {
-        let ending = match self.group.launcher.launch(&self.group.settings(self.member), self.member, self.process).await {
+        let ending = match self
+            .group
+            .launcher
+            .launch(&self.group.settings(self.member), self.member, self.process)
+            .await
+        {
             Err(error) => format!("could not be started: {error}"),
-            Ok(mut child) => match (self.monitor(&mut child, acts).await, timeout(EXIT_TIMEOUT, child.exit_code()).await) {
+            Ok(mut child) => match (
+                self.monitor(&mut child, acts).await,
+                timeout(EXIT_TIMEOUT, child.exit_code()).await,
+            ) {
                 (_, Ok(Some(code))) => format!("exited with code {code}"),
                 (Some(error), _) => format!("could not be read: {error}"),
                 (None, _) => "closed its output".to_owned(),
@@ -79,8 +93,11 @@ impl Supervisor {
         let mut tracker = self.group.tracker();
         tracker.sample.cut_reports += u64::from(self.output.has_partial_line());
         tracker.set_state(self.group.clock.now(), self.process, ProcessState::Exited);
-        let started =
-            if self.has_failed { Err(format!("the member {ending}")) } else { Ok("it ran until a later step ended it".to_owned()) };
+        let started = if self.has_failed {
+            Err(format!("the member {ending}"))
+        } else {
+            Ok("it ran until a later step ended it".to_owned())
+        };
         // A step that was cancelled no longer listens.
         let _ = self.on_startup.map(|reply| reply.send(started));
         for reply in self.on_exit {
@@ -89,7 +106,11 @@ impl Supervisor {
     }
 
     /// Returns at the end of the output, so that every line written before SIGKILL is counted.
-    async fn monitor(&mut self, child: &mut Process, mut acts: mpsc::Receiver<(Act, Reply)>) -> Option<std::io::Error> {
+    async fn monitor(
+        &mut self,
+        child: &mut Process,
+        mut acts: mpsc::Receiver<(Act, Reply)>,
+    ) -> Option<std::io::Error> {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -100,17 +121,26 @@ impl Supervisor {
                     Ok(GuestOutput::Err(bytes)) => is_confirmed = self.output.errors(&bytes),
                     Err(error) => return Some(error),
                 },
-                Some((act, reply)) = acts.recv(), if self.on_signal.is_none() => child.signal(self.accept(act, reply)).await,
+                Some((act, reply)) = acts.recv(), if self.on_signal.is_none() => child.signal(
+                    self.accept(act, reply)
+                ).await,
                 () = sleep(Duration::from_millis(2)), if self.on_signal.is_some() => {}
                 _ = ticks.tick() => if self.must_kill() {
-                    self.group.tracker().set_state(self.group.clock.now(), self.process, ProcessState::Killed);
+                    self.group.tracker().set_state(
+                        self.group.clock.now(), self.process, ProcessState::Killed
+                    );
                     child.signal(Signal::KILL).await;
                 } else {
                     child.heartbeat().await;
                 },
             }
-            if let Some((reply, state)) = self.on_signal.take_if(|_| is_confirmed || child.has_changed_state()) {
-                let _ = reply.send(Ok(format!("the kernel reports that the process is {state}")));
+            if let Some((reply, state)) = self
+                .on_signal
+                .take_if(|_| is_confirmed || child.has_changed_state())
+            {
+                let _ = reply.send(Ok(format!(
+                    "the kernel reports that the process is {state}"
+                )));
             }
         }
     }
@@ -122,20 +152,32 @@ impl Supervisor {
         if matches!(act, Act::Kill | Act::Stop(_)) {
             self.on_exit.push(reply);
         } else {
-            self.on_signal = Some((reply, if act == Act::Pause { "stopped" } else { "running" }));
+            self.on_signal = Some((
+                reply,
+                if act == Act::Pause {
+                    "stopped"
+                } else {
+                    "running"
+                },
+            ));
         }
         act.signal()
     }
 
     fn read(&mut self, bytes: &[u8]) {
         let mut tracker = self.group.tracker();
-        let read = self.output.events(self.group.clock.now(), bytes, |at, event| {
-            self.silence = Duration::ZERO;
-            if let Some(reply) = self.on_startup.take_if(|_| matches!(event, MemberEvent::StartupComplete { .. })) {
-                let _ = reply.send(Ok("the client has started".to_owned()));
-            }
-            tracker.report(at, self.process, event);
-        });
+        let read = self
+            .output
+            .events(self.group.clock.now(), bytes, |at, event| {
+                self.silence = Duration::ZERO;
+                if let Some(reply) = self
+                    .on_startup
+                    .take_if(|_| matches!(event, MemberEvent::StartupComplete { .. }))
+                {
+                    let _ = reply.send(Ok("the client has started".to_owned()));
+                }
+                tracker.report(at, self.process, event);
+            });
         drop(tracker);
         if let Err(detail) = read {
             self.fail(FailureKind::InvalidOutput, detail);
@@ -150,10 +192,25 @@ impl Supervisor {
         }
         self.silence += TICK;
         let is_overdue = self.kill_at.is_some_and(|at| self.group.clock.now() >= at);
-        let limit = if is_overdue { SILENCE_AT_EXIT_MAX } else { SILENCE_MAX };
-        let is_silent = self.silence >= if self.on_startup.is_some() { STARTUP_MAX } else { limit };
+        let limit = if is_overdue {
+            SILENCE_AT_EXIT_MAX
+        } else {
+            SILENCE_MAX
+        };
+        let is_silent = self.silence
+            >= if self.on_startup.is_some() {
+                STARTUP_MAX
+            } else {
+                limit
+            };
         if is_silent {
-            self.fail(FailureKind::Unresponsive, format!("reported nothing for {} s and was killed", self.silence.as_secs()));
+            self.fail(
+                FailureKind::Unresponsive,
+                format!(
+                    "reported nothing for {} s and was killed",
+                    self.silence.as_secs()
+                ),
+            );
         }
         is_silent || is_overdue
     }
@@ -161,7 +218,12 @@ impl Supervisor {
     /// Only the first failure of a process is reported.
     fn fail(&mut self, kind: FailureKind, detail: String) {
         if !std::mem::replace(&mut self.has_failed, true) {
-            let failure = MemberFailure { member: self.member, kind, detail, last_output: self.output.last_lines() };
+            let failure = MemberFailure {
+                member: self.member,
+                kind,
+                detail,
+                last_output: self.output.last_lines(),
+            };
             self.group.tracker().fail(self.group.clock.now(), failure);
         }
     }

@@ -14,18 +14,30 @@ use crate::kafka::admin::{AdminError, KeyType};
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Witness {
-    /// Chooses the group ID and commits offset 0, so that the group starts like one that has been running.
+    /// Chooses the group ID and commits offset 0, so that the group starts like one that has been
+    /// running.
     ///
-    /// On a reused cluster, members of an earlier run can remain until their sessions expire. The ID then gets a suffix.
-    pub(super) async fn establish(&self, name: &str, partitions: &[TopicPartition]) -> Result<String, AdminError> {
+    /// On a reused cluster, members of an earlier run can remain until their sessions expire. The
+    /// ID then gets a suffix.
+    pub(super) async fn establish(
+        &self,
+        name: &str,
+        partitions: &[TopicPartition],
+    ) -> Result<String, AdminError> {
         let deadline = self.clock.now() + COORDINATOR_TIMEOUT;
         let mut number = 1;
         loop {
-            let id = if number == 1 { name.to_owned() } else { format!("{name}+{number}") };
+            let id = if number == 1 {
+                name.to_owned()
+            } else {
+                format!("{name}+{number}")
+            };
             match self.claim(&id, partitions).await {
                 Ok(true) => return Ok(id),
                 Ok(false) => number += 1,
-                Err(error) if error.is_authorization() || self.clock.now() >= deadline => return Err(error),
+                Err(error) if error.is_authorization() || self.clock.now() >= deadline => {
+                    return Err(error);
+                }
                 Err(_) => sleep(POLL_INTERVAL).await,
             }
         }
@@ -35,7 +47,11 @@ impl Witness {
         let (_, coordinator) = self.find_coordinator(KeyType::Group, id).await?;
         // Kafka 3.9 has no consumer protocol.
         let modern = self.admin.describe_group(coordinator, id, true).await;
-        let view = if let Ok(view) = modern { view } else { self.admin.describe_group(coordinator, id, false).await? };
+        let view = if let Ok(view) = modern {
+            view
+        } else {
+            self.admin.describe_group(coordinator, id, false).await?
+        };
         if view.members.is_empty() && !partitions.is_empty() {
             self.admin.commit_start(coordinator, id, partitions).await?;
         }
@@ -52,15 +68,22 @@ impl Witness {
                 coordinator = self.find_coordinator(KeyType::Group, &group.id).await.ok();
             }
             if let Some((node, listener)) = coordinator {
-                let view = self.admin.describe_group(listener, &group.id, group.spec.uses_consumer_protocol()).await;
+                let view = self
+                    .admin
+                    .describe_group(listener, &group.id, group.spec.uses_consumer_protocol())
+                    .await;
                 described = view.ok().map(|view| (node, view));
             }
             coordinator = coordinator.filter(|_| described.is_some());
-            group.tracker().observe_group((requested_at, self.clock.now()), described);
+            group
+                .tracker()
+                .observe_group((requested_at, self.clock.now()), described);
             if let Some((_, listener)) = coordinator
                 && let Ok(offsets) = self.admin.committed(listener, &group.id).await
             {
-                group.tracker().observe_committed(self.clock.now(), &offsets);
+                group
+                    .tracker()
+                    .observe_committed(self.clock.now(), &offsets);
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -70,7 +93,10 @@ impl Witness {
     pub(super) async fn follow_leader(self, broker: BrokerId, groups: Vec<Arc<Group>>) {
         // A producer outside the plan can leave a transaction open too.
         let reads_committed = groups.iter().any(|group| group.spec.reads_committed());
-        let mut topics: Vec<TopicName> = groups.iter().flat_map(|group| group.spec.topics.clone()).collect();
+        let mut topics: Vec<TopicName> = groups
+            .iter()
+            .flat_map(|group| group.spec.topics.clone())
+            .collect();
         topics.sort();
         topics.dedup();
         loop {

@@ -23,7 +23,13 @@ impl Client for Producer {
         Self::burst(self)
     }
 
-    fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
+    fn fill_open_batch(
+        &self,
+        now: Moment,
+        topic: &TopicName,
+        value_bytes: usize,
+        fill: impl FnOnce(OpenBatch<'_>),
+    ) {
         Self::fill_open_batch(self, now, topic, value_bytes, fill);
     }
 
@@ -47,7 +53,11 @@ impl Client for Producer {
             waiting_requests: of_problems(obstacles.waiting_requests),
             held_by_leader: obstacles.memory_by_leader,
             busy_us: Some(self.take_busy_us()),
-            unserved: view.unserved.into_iter().map(|(topic, partition, oldest, _)| (topic, partition, oldest)).collect(),
+            unserved: view
+                .unserved
+                .into_iter()
+                .map(|(topic, partition, oldest, _)| (topic, partition, oldest))
+                .collect(),
         }
     }
 }
@@ -69,7 +79,15 @@ impl ClientFactory for ProducerFactory {
     fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
         let names = Arc::clone(&self.names);
         let identity = self.security.named(client_id);
-        Producer::start_resolving(names, self.config.clone(), self.bootstrap.clone(), identity, self.clock.clone(), seed, recorder)
-            .sharing(self.views.clone())
+        Producer::start_resolving(
+            names,
+            self.config.clone(),
+            self.bootstrap.clone(),
+            identity,
+            self.clock.clone(),
+            seed,
+            recorder,
+        )
+        .sharing(self.views.clone())
     }
 }

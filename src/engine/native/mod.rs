@@ -25,12 +25,18 @@ pub struct NativeEngine;
 
 impl NativeEngine {
     fn config(group: &ProducerSpec) -> Result<ProducerConfig, EngineError> {
-        ProducerConfig::from_properties(&group.config)
-            .map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
+        ProducerConfig::from_properties(&group.config).map_err(|source| EngineError::Config {
+            group: group.name.clone(),
+            source: Box::new(source),
+        })
     }
 
     /// `name_server` replaces the system's resolver.
-    pub(super) fn start_with<'a>(name_server: Option<SocketAddr>, group: &'a ProducerSpec, context: &'a EngineContext) -> Starting<'a> {
+    pub(super) fn start_with<'a>(
+        name_server: Option<SocketAddr>,
+        group: &'a ProducerSpec,
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
             let bootstrap = context.bootstrap.clone();
             let factory = ProducerFactory {
@@ -39,7 +45,11 @@ impl NativeEngine {
                 security: context.security.clone(),
                 clock: context.clock.clone(),
                 views: ViewPool::default(),
-                names: Arc::new(NameCache::new(context.clock.clone(), cache_ttl(&group.config), name_server)),
+                names: Arc::new(NameCache::new(
+                    context.clock.clone(),
+                    cache_ttl(&group.config),
+                    name_server,
+                )),
             };
             Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
         });

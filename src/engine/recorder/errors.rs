@@ -1,4 +1,5 @@
-//! Aggregates a group's errors by kind, so that an error storm produces only a few events per second.
+//! Aggregates a group's errors by kind, so that an error storm produces only a few events per
+//! second.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -26,8 +27,17 @@ struct Entry {
 
 impl RecordErrorCounts {
     pub(crate) fn add(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
-        let key = (outcome, failure.kind.clone(), failure.code.map(|code| code.0));
-        let entry = self.0.entry(key).or_insert_with(|| Entry { text: failure.text.clone(), count: 0, first: at, last: at });
+        let key = (
+            outcome,
+            failure.kind.clone(),
+            failure.code.map(|code| code.0),
+        );
+        let entry = self.0.entry(key).or_insert_with(|| Entry {
+            text: failure.text.clone(),
+            count: 0,
+            first: at,
+            last: at,
+        });
         entry.count += count;
         entry.first = entry.first.min(at);
         entry.last = entry.last.max(at);
@@ -65,12 +75,14 @@ pub(crate) struct BatchErrorKey {
     pub(crate) retried: bool,
 }
 
-/// Batch errors in the current second. The first of each kind is emitted at once to keep its timestamp; the rest are summed.
+/// Batch errors in the current second. The first of each kind is emitted at once to keep its
+/// timestamp; the rest are summed.
 #[derive(Debug, Default)]
 pub(crate) struct BatchErrorCounts(HashMap<BatchErrorKey, (u64, Moment)>);
 
 impl BatchErrorCounts {
-    /// Adds the error of a batch. Returns whether it is the first of its kind, which the caller must emit.
+    /// Adds the error of a batch. Returns whether it is the first of its kind, which the caller
+    /// must emit.
     pub(crate) fn add(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
         let mut is_first = false;
         let (sum, last) = self.0.entry(key).or_insert_with(|| {
@@ -113,14 +125,38 @@ mod tests {
     #[test]
     fn an_error_storm_is_one_event_per_kind() {
         let (events, mut source) = channel::channel(Moment(0), 0, 8);
-        let failure = Failure { kind: "TimeoutException".into(), code: None, text: "first".into() };
+        let failure = Failure {
+            kind: "TimeoutException".into(),
+            code: None,
+            text: "first".into(),
+        };
         let mut counts = RecordErrorCounts::default();
         counts.add(Moment(10), "failed", &failure, 3);
-        counts.add(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
+        counts.add(
+            Moment(30),
+            "failed",
+            &Failure {
+                text: "second".into(),
+                ..failure
+            },
+            4,
+        );
         counts.flush("g", &events, None);
         counts.flush("g", &events, None);
-        let Event::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().event else { panic!() };
-        assert_eq!((text.as_str(), count, first_us, last_us), ("first", 7, 10, 30));
+        let Event::RecordErrors {
+            text,
+            count,
+            first_us,
+            last_us,
+            ..
+        } = source.try_next().unwrap().event
+        else {
+            panic!()
+        };
+        assert_eq!(
+            (text.as_str(), count, first_us, last_us),
+            ("first", 7, 10, 30)
+        );
         assert!(source.try_next().is_none());
     }
 
@@ -129,7 +165,10 @@ mod tests {
         let (events, mut source) = channel::channel(Moment(0), 0, 8);
         let key = BatchErrorKey {
             producer: ProducerIndex(0),
-            partition: TopicPartition { topic: TopicName::from("t"), partition: PartitionIndex(1) },
+            partition: TopicPartition {
+                topic: TopicName::from("t"),
+                partition: PartitionIndex(1),
+            },
             node: BrokerId(2),
             code: 6,
             retried: true,
@@ -140,7 +179,10 @@ mod tests {
         assert!(!counts.add(Moment(3), key.clone(), 8));
         counts.flush("g", &events);
         let event = source.try_next().unwrap();
-        assert_eq!((event.time_us, event.event), (3, batch_error("g", key.clone(), 15)));
+        assert_eq!(
+            (event.time_us, event.event),
+            (3, batch_error("g", key.clone(), 15))
+        );
         assert!(counts.add(Moment(4), key, 5));
     }
 }

@@ -1,4 +1,5 @@
-//! Client-wide recorder state: the stages before the first ack, Metadata requests and blocked time. Converts client callbacks to events.
+//! Client-wide recorder state: the stages before the first ack, Metadata requests and blocked time.
+//! Converts client callbacks to events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,11 +48,19 @@ struct Request {
 
 impl Lifecycle {
     pub(crate) fn new(created_at: Moment) -> Self {
-        Self { created_at, ..Self::default() }
+        Self {
+            created_at,
+            ..Self::default()
+        }
     }
 
     /// The event for the first acknowledgement; `None` afterwards.
-    pub(crate) fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn first_ack(
+        &mut self,
+        at: Moment,
+        group: &GroupRecorder,
+        producer: ProducerIndex,
+    ) -> Option<Event> {
         if std::mem::replace(&mut self.acknowledged, true) {
             return None;
         }
@@ -68,7 +77,13 @@ impl Lifecycle {
     }
 
     /// Processes a client callback, and returns the event to emit, if any.
-    pub(crate) fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn event(
+        &mut self,
+        at: Moment,
+        event: &ClientEvent,
+        recorder: &GroupRecorder,
+        producer: ProducerIndex,
+    ) -> Option<Event> {
         let group = || recorder.name.clone();
         match event {
             ClientEvent::Connected { .. } => {
@@ -80,20 +95,47 @@ impl Lifecycle {
                 None
             }
             ClientEvent::Ready { node, took } => {
-                responded(&mut recorder.shards.local().observed, ApiKey::ApiVersions, *node, *took);
+                responded(
+                    &mut recorder.shards.local().observed,
+                    ApiKey::ApiVersions,
+                    *node,
+                    *took,
+                );
                 self.connecting.remove(node);
                 self.ready.get_or_insert(at);
                 None
             }
-            ClientEvent::ProducerIdResponse { node, given, round_trip } => {
-                responded(&mut recorder.shards.local().observed, ApiKey::InitProducerId, *node, *round_trip);
+            ClientEvent::ProducerIdResponse {
+                node,
+                given,
+                round_trip,
+            } => {
+                responded(
+                    &mut recorder.shards.local().observed,
+                    ApiKey::InitProducerId,
+                    *node,
+                    *round_trip,
+                );
                 if given.is_ok() {
                     self.producer_id.get_or_insert(at);
                 }
                 None
             }
-            &ClientEvent::MetadataRequestSent { node, reason, full, topics, request_bytes } => {
-                self.request = Some(Request { sent_at: at, node, reason, full, topics, request_bytes });
+            &ClientEvent::MetadataRequestSent {
+                node,
+                reason,
+                full,
+                topics,
+                request_bytes,
+            } => {
+                self.request = Some(Request {
+                    sent_at: at,
+                    node,
+                    reason,
+                    full,
+                    topics,
+                    request_bytes,
+                });
                 let (index, _) = reason_index(reason);
                 self.metadata_requests[index] += 1;
                 let mut metrics = recorder.shards.local();
@@ -102,12 +144,24 @@ impl Lifecycle {
                 None
             }
             ClientEvent::MetadataRequestDone { .. } => self.request_done(event, recorder, producer),
-            ClientEvent::PartitionCountChanged { topic, topic_id, from, to, node, update_version } => {
+            ClientEvent::PartitionCountChanged {
+                topic,
+                topic_id,
+                from,
+                to,
+                node,
+                update_version,
+            } => {
                 if *to > 0 {
                     self.metadata.get_or_insert(at);
                 }
-                let reason = self.request.map(|request| request.reason).or(self.last_reason);
-                let reason = node.and(reason).map(|reason| REASONS[reason_index(reason).0].to_owned());
+                let reason = self
+                    .request
+                    .map(|request| request.reason)
+                    .or(self.last_reason);
+                let reason = node
+                    .and(reason)
+                    .map(|reason| REASONS[reason_index(reason).0].to_owned());
                 let topic = topic.clone();
                 let update_version = *update_version;
                 Some(Event::PartitionCount {
@@ -122,7 +176,15 @@ impl Lifecycle {
                     update_version: Some(update_version),
                 })
             }
-            ClientEvent::LeaderChanged { partition, topic_id, from, to, epoch, node, update_version } => Some(Event::LeaderSeen {
+            ClientEvent::LeaderChanged {
+                partition,
+                topic_id,
+                from,
+                to,
+                epoch,
+                node,
+                update_version,
+            } => Some(Event::LeaderSeen {
                 group: group(),
                 producer,
                 topic: partition.topic.clone(),
@@ -134,7 +196,11 @@ impl Lifecycle {
                 node: *node,
                 update_version: *update_version,
             }),
-            ClientEvent::RouteChanged { partition, from, to } => Some(Event::RouteChanged {
+            ClientEvent::RouteChanged {
+                partition,
+                from,
+                to,
+            } => Some(Event::RouteChanged {
                 group: group(),
                 producer,
                 topic: partition.topic.clone(),
@@ -142,20 +208,42 @@ impl Lifecycle {
                 from: *from,
                 to: *to,
             }),
-            ClientEvent::Disconnected { node, cause, in_flight, metadata_in_flight } => Some(Event::Disconnected {
+            ClientEvent::Disconnected {
+                node,
+                cause,
+                in_flight,
+                metadata_in_flight,
+            } => Some(Event::Disconnected {
                 group: group(),
                 producer,
                 node: *node,
                 cause: cause_name(*cause).to_owned(),
                 in_flight: u32::try_from(*in_flight).unwrap_or(u32::MAX),
                 metadata_in_flight: *metadata_in_flight,
-                not_ready_us: self.connecting.remove(node).map(|since| micros(at.since(since))),
+                not_ready_us: self
+                    .connecting
+                    .remove(node)
+                    .map(|since| micros(at.since(since))),
             }),
-            ClientEvent::Rebootstrapped { update_version } => {
-                Some(Event::Rebootstrapped { group: group(), producer, update_version: *update_version })
-            }
-            ClientEvent::BatchError { partition, node, code, retried, records } => {
-                let key = BatchErrorKey { producer, partition: partition.clone(), node: *node, code: code.0, retried: *retried };
+            ClientEvent::Rebootstrapped { update_version } => Some(Event::Rebootstrapped {
+                group: group(),
+                producer,
+                update_version: *update_version,
+            }),
+            ClientEvent::BatchError {
+                partition,
+                node,
+                code,
+                retried,
+                records,
+            } => {
+                let key = BatchErrorKey {
+                    producer,
+                    partition: partition.clone(),
+                    node: *node,
+                    code: code.0,
+                    retried: *retried,
+                };
                 let is_first = recorder.batch_errors.lock().add(at, key.clone(), *records);
                 is_first.then(|| batch_error(&recorder.name, key, *records as u64))
             }
@@ -163,7 +251,12 @@ impl Lifecycle {
                 self.blocked(*on, *took, recorder);
                 None
             }
-            ClientEvent::ProduceSent { node, batches, request_bytes, .. } => {
+            ClientEvent::ProduceSent {
+                node,
+                batches,
+                request_bytes,
+                ..
+            } => {
                 let produce = &mut recorder.shards.local().produce;
                 produce.requests += 1;
                 produce.batches += *batches as u64;
@@ -177,18 +270,33 @@ impl Lifecycle {
                 responded(&mut metrics.observed, ApiKey::Produce, *node, *round_trip);
                 None
             }
-            ClientEvent::UpdateRequested { .. } | ClientEvent::ProducerEpochBumped { .. } | ClientEvent::Closed => None,
+            ClientEvent::UpdateRequested { .. }
+            | ClientEvent::ProducerEpochBumped { .. }
+            | ClientEvent::Closed => None,
         }
     }
 
     /// The event for a Metadata request that is still in flight at the end of the run.
-    pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    pub(crate) fn unanswered(
+        &mut self,
+        at: Moment,
+        group: &GroupRecorder,
+        producer: ProducerIndex,
+    ) -> Option<Event> {
         if let Some(request) = self.third_party_request.take() {
             return Some(request.event(at, group, producer, self.update_version, "unanswered"));
         }
         let request = self.request.take()?;
         let took = at.since(request.sent_at);
-        Some(request_event(group, producer, request, 0, took, self.update_version, "unanswered"))
+        Some(request_event(
+            group,
+            producer,
+            request,
+            0,
+            took,
+            self.update_version,
+            "unanswered",
+        ))
     }
 
     /// A sender's totals. Client-wide values are reported with the first sender.
@@ -201,8 +309,16 @@ impl Lifecycle {
         cached: Option<&BTreeMap<String, u32>>,
     ) -> Event {
         let supported = group.supported();
-        let of_client = |is_supported: bool, span: Duration| is_supported.then(|| if is_first { micros(span) } else { 0 });
-        let requests = || if is_first { by_reason(&self.metadata_requests) } else { BTreeMap::new() };
+        let of_client = |is_supported: bool, span: Duration| {
+            is_supported.then(|| if is_first { micros(span) } else { 0 })
+        };
+        let requests = || {
+            if is_first {
+                by_reason(&self.metadata_requests)
+            } else {
+                BTreeMap::new()
+            }
+        };
         Event::ProducerTotals {
             group: group.name.clone(),
             producer,
@@ -219,7 +335,12 @@ impl Lifecycle {
         group.shards.local().metadata_requests[reason] += more;
     }
 
-    fn request_done(&mut self, event: &ClientEvent, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
+    fn request_done(
+        &mut self,
+        event: &ClientEvent,
+        group: &GroupRecorder,
+        producer: ProducerIndex,
+    ) -> Option<Event> {
         let ClientEvent::MetadataRequestDone {
             node,
             reason,
@@ -234,18 +355,38 @@ impl Lifecycle {
         else {
             return None;
         };
-        let sent_at = self.request.take().map_or(Moment(0), |request| request.sent_at);
+        let sent_at = self
+            .request
+            .take()
+            .map_or(Moment(0), |request| request.sent_at);
         self.last_reason = Some(reason);
         self.update_version = update_version;
         let mut metrics = group.shards.local();
         metrics.metadata_response_bytes += response_bytes as u64;
         if response_bytes > 0 {
-            metrics.series(Series::MetadataRoundTrip).record(micros(round_trip));
+            metrics
+                .series(Series::MetadataRoundTrip)
+                .record(micros(round_trip));
             responded(&mut metrics.observed, ApiKey::Metadata, node, round_trip);
         }
         drop(metrics);
-        let request = Request { sent_at, node, reason, full, topics, request_bytes };
-        Some(request_event(group, producer, request, response_bytes, round_trip, update_version, outcome_name(outcome)))
+        let request = Request {
+            sent_at,
+            node,
+            reason,
+            full,
+            topics,
+            request_bytes,
+        };
+        Some(request_event(
+            group,
+            producer,
+            request,
+            response_bytes,
+            round_trip,
+            update_version,
+            outcome_name(outcome),
+        ))
     }
 
     fn blocked(&mut self, on: BlockedOn, took: Duration, group: &GroupRecorder) {

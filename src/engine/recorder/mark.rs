@@ -1,4 +1,5 @@
-//! The mark that a record carries through the client: when it was due, and which sender of a shared client it belongs to.
+//! The mark that a record carries through the client: when it was due, and which sender of a shared
+//! client it belongs to.
 
 use crate::clock::Moment;
 
@@ -35,7 +36,11 @@ mod tests {
 
     #[test]
     fn a_mark_unpacks_to_its_slot_and_due_time() {
-        for (slot_number, at) in [(0, Moment(0)), (MAX_SENDERS - 1, Moment(DUE_MASK)), (99, Moment(86_400_000_001))] {
+        for (slot_number, at) in [
+            (0, Moment(0)),
+            (MAX_SENDERS - 1, Moment(DUE_MASK)),
+            (99, Moment(86_400_000_001)),
+        ] {
             let mark = pack(slot_number, at);
             assert_eq!((slot(mark), due(mark)), (slot_number as usize, at));
         }

@@ -1,6 +1,7 @@
 //! A group's counts and histograms for the current second, in one shard per core.
 //!
-//! A client locks its thread's shard once per batch, never per record. Once a second, all shards are swapped for empty ones.
+//! A client locks its thread's shard once per batch, never per record. Once a second, all shards
+//! are swapped for empty ones.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -92,7 +93,8 @@ pub(crate) fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
     }
 }
 
-/// Counts and histograms. Histograms are allocated on first use, because most groups never see a failure.
+/// Counts and histograms. Histograms are allocated on first use, because most groups never see a
+/// failure.
 #[derive(Debug, Default)]
 pub(crate) struct GroupMetrics {
     /// Only the outcomes; `due` and `sent` are counted elsewhere.
@@ -113,26 +115,39 @@ impl GroupMetrics {
         self.histograms[series as usize].get_or_insert_with(Box::default)
     }
 
-    pub(crate) fn latencies(&mut self, kind: OutcomeKind) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
+    pub(crate) fn latencies(
+        &mut self,
+        kind: OutcomeKind,
+    ) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
         let [response_ok, response_bad, service_ok, service_bad, _] = &mut self.histograms;
         let (response, service) = match kind {
             OutcomeKind::Ok => (response_ok, service_ok),
             OutcomeKind::Failed | OutcomeKind::Indeterminate => (response_bad, service_bad),
         };
-        (response.get_or_insert_with(Box::default), service.get_or_insert_with(Box::default))
+        (
+            response.get_or_insert_with(Box::default),
+            service.get_or_insert_with(Box::default),
+        )
     }
 
     pub(crate) fn note_partition(&mut self, partition: PartitionIndex) {
-        self.partitions_used_max = self.partitions_used_max.max(u32::try_from(partition.0 + 1).unwrap_or(0));
+        self.partitions_used_max = self
+            .partitions_used_max
+            .max(u32::try_from(partition.0 + 1).unwrap_or(0));
     }
 
     fn merge(&mut self, other: &mut Self) {
         self.observed.add_all(other.observed.take_all());
         self.totals.add(&other.totals);
         self.blocked_metadata += other.blocked_metadata;
-        self.blocked_memory.add(other.blocked_memory.count, other.blocked_memory.longest);
+        self.blocked_memory
+            .add(other.blocked_memory.count, other.blocked_memory.longest);
         self.partitions_used_max = self.partitions_used_max.max(other.partitions_used_max);
-        for (sum, part) in self.metadata_requests.iter_mut().zip(other.metadata_requests) {
+        for (sum, part) in self
+            .metadata_requests
+            .iter_mut()
+            .zip(other.metadata_requests)
+        {
             *sum += part;
         }
         self.metadata_request_bytes += other.metadata_request_bytes;
@@ -149,24 +164,47 @@ impl GroupMetrics {
     /// Clears all values but keeps the allocations.
     pub(crate) fn reset(&mut self) {
         let histograms = std::mem::take(&mut self.histograms);
-        *self = Self { histograms, ..Self::default() };
-        for histogram in self.histograms.iter_mut().flatten().filter(|histogram| !histogram.is_empty()) {
+        *self = Self {
+            histograms,
+            ..Self::default()
+        };
+        for histogram in self
+            .histograms
+            .iter_mut()
+            .flatten()
+            .filter(|histogram| !histogram.is_empty())
+        {
             histogram.reset();
         }
     }
 
     /// Copies the metrics that the group's clients support into a second's event.
     pub(crate) fn put_into(&self, second: &mut GroupSecond, supported: SupportedMetrics) {
-        second.counts = Totals { due: second.counts.due, sent: second.counts.sent, ..self.totals };
-        second.blocked_metadata = supported.waits_for_metadata.then_some(self.blocked_metadata);
-        second.blocked_memory = supported.waits_for_memory.then_some(self.blocked_memory.count);
+        second.counts = Totals {
+            due: second.counts.due,
+            sent: second.counts.sent,
+            ..self.totals
+        };
+        second.blocked_metadata = supported
+            .waits_for_metadata
+            .then_some(self.blocked_metadata);
+        second.blocked_memory = supported
+            .waits_for_memory
+            .then_some(self.blocked_memory.count);
         second.partitions_used_max = self.partitions_used_max;
-        second.metadata_request_bytes = supported.metadata_bytes.then_some(self.metadata_request_bytes);
-        second.metadata_response_bytes = supported.metadata_bytes.then_some(self.metadata_response_bytes);
-        second.metadata_requests = supported.metadata_requests.then(|| by_reason(&self.metadata_requests));
+        second.metadata_request_bytes = supported
+            .metadata_bytes
+            .then_some(self.metadata_request_bytes);
+        second.metadata_response_bytes = supported
+            .metadata_bytes
+            .then_some(self.metadata_response_bytes);
+        second.metadata_requests = supported
+            .metadata_requests
+            .then(|| by_reason(&self.metadata_requests));
         for ((_, name), histogram) in Series::ALL.iter().zip(&self.histograms) {
             if let Some(histogram) = histogram {
-                // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
+                // Encoding into memory cannot fail. If it did, the histogram would be reported as
+                // missing.
                 let _ = second.put_histogram(name, histogram);
             }
         }
@@ -175,7 +213,12 @@ impl GroupMetrics {
 
 /// The nonzero counts by reason name.
 pub(crate) fn by_reason(counts: &[u64; REASONS.len()]) -> std::collections::BTreeMap<String, u64> {
-    REASONS.iter().zip(counts).filter(|(_, count)| **count > 0).map(|(reason, count)| ((*reason).to_owned(), *count)).collect_tree()
+    REASONS
+        .iter()
+        .zip(counts)
+        .filter(|(_, count)| **count > 0)
+        .map(|(reason, count)| ((*reason).to_owned(), *count))
+        .collect_tree()
 }
 
 /// Metrics in one shard per core. Threads are spread over the shards.
@@ -202,7 +245,9 @@ pub(crate) fn thread_number() -> usize {
 }
 
 pub(crate) fn shard_count() -> usize {
-    std::thread::available_parallelism().map_or(1, std::num::NonZero::get).min(MAX_SHARDS)
+    std::thread::available_parallelism()
+        .map_or(1, std::num::NonZero::get)
+        .min(MAX_SHARDS)
 }
 
 impl Shards {
@@ -245,10 +290,19 @@ mod tests {
         let mut second = GroupSecond::default();
         sum.put_into(&mut second, SupportedMetrics::ALL);
         assert_eq!(second.counts.ok, 2);
-        assert_eq!(second.metadata_requests.as_ref().unwrap().get("age"), Some(&2));
-        assert_eq!(second.histogram("response_ok").unwrap().unwrap().max_us(), 20);
+        assert_eq!(
+            second.metadata_requests.as_ref().unwrap().get("age"),
+            Some(&2)
+        );
+        assert_eq!(
+            second.histogram("response_ok").unwrap().unwrap().max_us(),
+            20
+        );
         assert!(second.histogram("response_bad").unwrap().is_none());
         sum.reset();
-        assert_eq!((sum.totals.ok, sum.series(Series::ResponseOk).count()), (0, 0));
+        assert_eq!(
+            (sum.totals.ok, sum.series(Series::ResponseOk).count()),
+            (0, 0)
+        );
     }
 }

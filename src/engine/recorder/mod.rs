@@ -1,10 +1,12 @@
 //! Collects a group's metrics from its clients and turns them into events.
 //!
-//! [`GroupRecorder`] holds the counts, histograms and errors that a group's clients share. Each client has a [`ClientRecorder`] as its
-//! observer, and each sender a `SenderProgress`. `second` reports the metrics once a second and at the end.
+//! [`GroupRecorder`] holds the counts, histograms and errors that a group's clients share. Each
+//! client has a [`ClientRecorder`] as its observer, and each sender a `SenderProgress`. `second`
+//! reports the metrics once a second and at the end.
 //!
-//! To drive a [`Producer`](crate::kafka::net::producer::Producer) without an engine, as the benchmarks do, create a group and a client
-//! recorder, mark records with [`mark::pack`], and read [`GroupRecorder::take_second`].
+//! To drive a [`Producer`](crate::kafka::net::producer::Producer) without an engine, as the
+//! benchmarks do, create a group and a client recorder, mark records with [`mark::pack`], and read
+//! [`GroupRecorder::take_second`].
 
 pub(crate) mod client;
 pub(crate) mod errors;
@@ -58,11 +60,21 @@ pub struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    pub(crate) fn new(group: &ProducerSpec, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
+    pub(crate) fn new(
+        group: &ProducerSpec,
+        events: EventSink,
+        ledger: Arc<Ledger>,
+        supported: SupportedMetrics,
+    ) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
-            topic_indexes: group.topics.iter().enumerate().map(|(index, topic)| (topic.clone(), index)).collect(),
+            topic_indexes: group
+                .topics
+                .iter()
+                .enumerate()
+                .map(|(index, topic)| (topic.clone(), index))
+                .collect(),
             events,
             ledger,
             supported,
@@ -83,20 +95,29 @@ impl GroupRecorder {
         Self::new(group, events, ledger, SupportedMetrics::ALL)
     }
 
-    /// Returns and resets the outcome counts, histograms and Metadata requests, labelled as `second`. The senders' counts (due, sent, in
-    /// flight) stay 0.
+    /// Returns and resets the outcome counts, histograms and Metadata requests, labelled as
+    /// `second`. The senders' counts (due, sent, in flight) stay 0.
     #[must_use]
     pub fn take_second(&self, second: i64) -> GroupSecond {
-        let mut metrics = GroupSecond { group: self.name.clone(), second, ..GroupSecond::default() };
+        let mut metrics = GroupSecond {
+            group: self.name.clone(),
+            second,
+            ..GroupSecond::default()
+        };
         let mut sum = GroupMetrics::default();
-        self.shards.take_into(&mut sum, &mut GroupMetrics::default());
+        self.shards
+            .take_into(&mut sum, &mut GroupMetrics::default());
         sum.put_into(&mut metrics, self.supported());
         metrics
     }
 
     pub(crate) fn supported(&self) -> SupportedMetrics {
-        let requests = self.supported.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
-        SupportedMetrics { metadata_requests: requests, ..self.supported }
+        let requests =
+            self.supported.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
+        SupportedMetrics {
+            metadata_requests: requests,
+            ..self.supported
+        }
     }
 
     /// Adds to the evidence of the current second.
@@ -135,21 +156,33 @@ pub(crate) struct SenderProgress {
     blocked_due: AtomicU64,
     /// When `send` was called for the blocked record.
     blocked_sent_at: AtomicU64,
-    /// The blocked record's topic index, shifted left. The lowest bit is set if it waits for memory.
+    /// The blocked record's topic index, shifted left. The lowest bit is set if it waits for
+    /// memory.
     blocked_topic: AtomicU64,
 }
 
 impl SenderProgress {
     pub(crate) fn new(producer: ProducerIndex, client: usize, slot: u32) -> Self {
-        let [sent, blocked_due, blocked_sent_at, blocked_topic] = [(); 4].map(|()| AtomicU64::new(0));
-        Self { producer, client, slot, sent, blocked_due, blocked_sent_at, blocked_topic }
+        let [sent, blocked_due, blocked_sent_at, blocked_topic] =
+            [(); 4].map(|()| AtomicU64::new(0));
+        Self {
+            producer,
+            client,
+            slot,
+            sent,
+            blocked_due,
+            blocked_sent_at,
+            blocked_topic,
+        }
     }
 
-    /// Counts a send. Call it before the client can report the outcome, so that outcomes never exceed sends.
+    /// Counts a send. Call it before the client can report the outcome, so that outcomes never
+    /// exceed sends.
     #[inline]
     pub(crate) fn count_send(&self) {
         // One writer: no read-modify-write needed.
-        self.sent.store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);
+        self.sent
+            .store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);
     }
 
     /// Sets the send count that a client in another process reports.
@@ -166,8 +199,19 @@ impl SenderProgress {
         self.sent().saturating_sub(1)
     }
 
-    pub(crate) fn block(&self, Blocked { due, sent_at, topic, on }: Blocked) {
-        self.blocked_topic.store((topic as u64) << 1 | u64::from(on == BlockedOn::Memory), Ordering::Relaxed);
+    pub(crate) fn block(
+        &self,
+        Blocked {
+            due,
+            sent_at,
+            topic,
+            on,
+        }: Blocked,
+    ) {
+        self.blocked_topic.store(
+            (topic as u64) << 1 | u64::from(on == BlockedOn::Memory),
+            Ordering::Relaxed,
+        );
         self.blocked_sent_at.store(sent_at.0, Ordering::Relaxed);
         self.blocked_due.store(due.0, Ordering::Release);
     }
@@ -180,7 +224,16 @@ impl SenderProgress {
         let due = self.blocked_due.load(Ordering::Acquire);
         let sent_at = Moment(self.blocked_sent_at.load(Ordering::Relaxed));
         let topic = self.blocked_topic.load(Ordering::Relaxed);
-        let on = if topic & 1 == 1 { BlockedOn::Memory } else { BlockedOn::Metadata };
-        (due != 0).then_some(Blocked { due: Moment(due), sent_at, topic: (topic >> 1) as usize, on })
+        let on = if topic & 1 == 1 {
+            BlockedOn::Memory
+        } else {
+            BlockedOn::Metadata
+        };
+        (due != 0).then_some(Blocked {
+            due: Moment(due),
+            sent_at,
+            topic: (topic >> 1) as usize,
+            on,
+        })
     }
 }

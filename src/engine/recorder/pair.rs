@@ -1,11 +1,14 @@
 //! Detects outages of one producer-partition pair.
 //!
-//! An outage runs from the due time of the first record that was due after the last ack until the next ack. The time between two acks is
-//! not enough: sparse keys leave gaps by themselves, and records that were due before the last ack were merely late.
+//! An outage runs from the due time of the first record that was due after the last ack until the
+//! next ack. The time between two acks is not enough: sparse keys leave gaps by themselves, and
+//! records that were due before the last ack were merely late.
 //!
-//! After an outage, waiting records are acknowledged batch by batch, not always in due order. The first batch need not hold the record that
-//! waited longest, and may hold only records from before the outage. An outage therefore stays *open* until a record that was due after its
-//! end completes, or the run ends. Until then, its start can still move earlier. It is then reported with its original times.
+//! After an outage, waiting records are acknowledged batch by batch, not always in due order. The
+//! first batch need not hold the record that waited longest, and may hold only records from before
+//! the outage. An outage therefore stays *open* until a record that was due after its end
+//! completes, or the run ends. Until then, its start can still move earlier. It is then reported
+//! with its original times.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,11 +18,13 @@ use crate::clock::Moment;
 use crate::ids::BrokerId;
 use crate::record::event::GAP_MIN;
 
-/// Maximum open outages per pair. More means that some records wait for over this many `GAP_MIN`s while others are acknowledged, which the
-/// response times show. The oldest is then reported with what is known.
+/// Maximum open outages per pair. More means that some records wait for over this many `GAP_MIN`s
+/// while others are acknowledged, which the response times show. The oldest is then reported with
+/// what is known.
 const MAX_OPEN: usize = 256;
 
-/// Without idempotence, new records can overtake a batch that waits for its retry. This exceeds the default `retry.backoff.max.ms`.
+/// Without idempotence, new records can overtake a batch that waits for its retry. This exceeds the
+/// default `retry.backoff.max.ms`.
 const RETRY_WINDOW: Duration = Duration::from_secs(2);
 
 /// An event of a pair.
@@ -85,9 +90,13 @@ impl OpenOutage {
         (self.before.records > 0).then_some(self.before.last_ok)
     }
 
-    /// Whether the batch that had the first error may still arrive, given that a record with this due time has.
+    /// Whether the batch that had the first error may still arrive, given that a record with this
+    /// due time has.
     fn awaits_retry(&self, due: Moment) -> bool {
-        due < self.first_ok + RETRY_WINDOW && self.first_error.is_some_and(|error| self.first_due.is_none_or(|first| first > error))
+        due < self.first_ok + RETRY_WINDOW
+            && self
+                .first_error
+                .is_some_and(|error| self.first_due.is_none_or(|first| first > error))
     }
 
     /// Updates the start from these due times. Returns whether one of them is after the outage.
@@ -136,11 +145,19 @@ impl Pair {
 
     /// Records a batch error, whether or not it is retried.
     pub(crate) fn error(&mut self, at: Moment) {
-        self.trouble.get_or_insert_default().first_error.get_or_insert(at);
+        self.trouble
+            .get_or_insert_default()
+            .first_error
+            .get_or_insert(at);
     }
 
     /// Records an acknowledgement of records with these due times.
-    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+    pub(crate) fn ok(
+        &mut self,
+        at: Moment,
+        dues: impl Iterator<Item = Moment> + Clone,
+        events: &mut Vec<PairEvent>,
+    ) {
         self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let mut records = 0;
@@ -157,10 +174,22 @@ impl Pair {
             (None, None) => false,
         } || first_error.is_some_and(|error| at.since(error) >= GAP_MIN);
         if is_outage {
-            self.open_outage(OpenOutage { before: self.run, first_due, first_error, first_ok: at }, events);
+            self.open_outage(
+                OpenOutage {
+                    before: self.run,
+                    first_due,
+                    first_error,
+                    first_ok: at,
+                },
+                events,
+            );
         }
         if is_outage || last_ok.is_none() {
-            self.run = Run { first_ok: at, last_ok: at, records };
+            self.run = Run {
+                first_ok: at,
+                last_ok: at,
+                records,
+            };
         } else {
             self.run.last_ok = at.max(self.run.last_ok);
             self.run.records += records;
@@ -168,7 +197,11 @@ impl Pair {
     }
 
     /// Records a failed or indeterminate outcome of records with these due times.
-    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+    pub(crate) fn bad(
+        &mut self,
+        dues: impl Iterator<Item = Moment> + Clone,
+        events: &mut Vec<PairEvent>,
+    ) {
         self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
@@ -177,10 +210,20 @@ impl Pair {
     }
 
     /// Ends the outage of records that never got a partition, after an ack on any partition.
-    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, events: &mut Vec<PairEvent>) {
+    pub(crate) fn served(
+        &mut self,
+        at: Moment,
+        last_ok: Option<Moment>,
+        events: &mut Vec<PairEvent>,
+    ) {
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            events.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
+            events.push(PairEvent::Gap {
+                last_ok,
+                first_due,
+                first_error,
+                first_ok: Some(at),
+            });
         }
     }
 
@@ -192,13 +235,20 @@ impl Pair {
         let last_ok = self.last_ok();
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            events.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: None });
+            events.push(PairEvent::Gap {
+                last_ok,
+                first_due,
+                first_error,
+                first_ok: None,
+            });
         }
     }
 
     /// Takes the earliest unsuccessful record's due time and the time of the first error.
     fn take_failures(&mut self) -> (Option<Moment>, Option<Moment>) {
-        let Some(trouble) = &mut self.trouble else { return (None, None) };
+        let Some(trouble) = &mut self.trouble else {
+            return (None, None);
+        };
         let failures = (trouble.unserved.take(), trouble.first_error.take());
         if trouble.open.is_empty() {
             self.trouble = None;
@@ -216,28 +266,57 @@ impl Pair {
     }
 
     /// Applies due times to the open outages, and settles those that are now complete.
-    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), events: &mut Vec<PairEvent>) {
-        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return };
+    fn apply_dues(
+        &mut self,
+        dues: &(impl Iterator<Item = Moment> + Clone),
+        events: &mut Vec<PairEvent>,
+    ) {
+        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else {
+            return;
+        };
         // A due time after one outage is also after all earlier ones.
-        let past = open.iter_mut().map(|outage| outage.apply_dues(dues.clone())).take_while(|is_past| *is_past).count();
-        let known = open.iter().take(past).take_while(|outage| !dues.clone().all(|due| outage.awaits_retry(due))).count();
+        let past = open
+            .iter_mut()
+            .map(|outage| outage.apply_dues(dues.clone()))
+            .take_while(|is_past| *is_past)
+            .count();
+        let known = open
+            .iter()
+            .take(past)
+            .take_while(|outage| !dues.clone().all(|due| outage.awaits_retry(due)))
+            .count();
         for _ in 0..known {
             self.settle_oldest(events);
         }
     }
 
-    /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
+    /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns
+    /// whether one was open.
     fn settle_oldest(&mut self, events: &mut Vec<PairEvent>) -> bool {
-        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return false };
-        let Some(outage) = open.pop_front() else { return false };
+        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else {
+            return false;
+        };
+        let Some(outage) = open.pop_front() else {
+            return false;
+        };
         let last_ok = outage.last_ok();
-        if let Some(first_due) = outage.first_due.filter(|due| outage.first_ok.since(*due) >= GAP_MIN) {
+        if let Some(first_due) = outage
+            .first_due
+            .filter(|due| outage.first_ok.since(*due) >= GAP_MIN)
+        {
             if last_ok.is_some() {
                 events.push(PairEvent::Run(outage.before));
             }
-            events.push(PairEvent::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
+            events.push(PairEvent::Gap {
+                last_ok,
+                first_due,
+                first_error: outage.first_error,
+                first_ok: Some(outage.first_ok),
+            });
         } else if last_ok.is_some() {
-            let next = open.front_mut().map_or(&mut self.run, |next| &mut next.before);
+            let next = open
+                .front_mut()
+                .map_or(&mut self.run, |next| &mut next.before);
             next.first_ok = outage.before.first_ok;
             next.records += outage.before.records;
         }
@@ -264,12 +343,26 @@ mod tests {
     }
     use ScriptStep::{Bad, Error, Ok};
 
-    fn gap(last_ok: Option<u64>, first_due: u64, first_error: Option<u64>, first_ok: Option<u64>) -> PairEvent {
-        PairEvent::Gap { last_ok: last_ok.map(ms), first_due: ms(first_due), first_error: first_error.map(ms), first_ok: first_ok.map(ms) }
+    fn gap(
+        last_ok: Option<u64>,
+        first_due: u64,
+        first_error: Option<u64>,
+        first_ok: Option<u64>,
+    ) -> PairEvent {
+        PairEvent::Gap {
+            last_ok: last_ok.map(ms),
+            first_due: ms(first_due),
+            first_error: first_error.map(ms),
+            first_ok: first_ok.map(ms),
+        }
     }
 
     fn run(first_ok: u64, last_ok: u64, records: u64) -> PairEvent {
-        PairEvent::Run(Run { first_ok: ms(first_ok), last_ok: ms(last_ok), records })
+        PairEvent::Run(Run {
+            first_ok: ms(first_ok),
+            last_ok: ms(last_ok),
+            records,
+        })
     }
 
     fn play(script: &[ScriptStep], end: u64) -> Vec<PairEvent> {
@@ -297,14 +390,25 @@ mod tests {
         assert!(pair.trouble.is_some());
         pair.ok(ms(9_010), [ms(9_000)].into_iter(), &mut events);
         assert!(pair.trouble.is_none());
-        assert_eq!(events, [run(10, 10, 1), gap(Some(10), 1_000, Some(1_010), Some(3_000))]);
+        assert_eq!(
+            events,
+            [
+                run(10, 10, 1),
+                gap(Some(10), 1_000, Some(1_010), Some(3_000))
+            ]
+        );
     }
 
     #[test]
     fn the_oldest_open_outage_is_settled_at_the_limit() {
         let mut pair = Pair::default();
         let mut events = Vec::new();
-        let open = |at: u64| OpenOutage { before: Run::default(), first_due: Some(ms(at)), first_error: None, first_ok: ms(at + 900) };
+        let open = |at: u64| OpenOutage {
+            before: Run::default(),
+            first_due: Some(ms(at)),
+            first_error: None,
+            first_ok: ms(at + 900),
+        };
         for outage in 0..=MAX_OPEN as u64 {
             assert_eq!(events.len(), 0);
             pair.open_outage(open(outage * 1_000), &mut events);
@@ -316,32 +420,73 @@ mod tests {
     fn outages_are_detected_from_acks_and_errors() {
         let table: [(&str, &[ScriptStep], u64, Vec<PairEvent>); 13] = [
             ("nothing sent", &[], 1_000, vec![]),
-            ("steady", &[Ok(5, &[0]), Ok(55, &[50]), Ok(105, &[100])], 200, vec![run(5, 105, 3)]),
-            ("sparse records make gaps by themselves", &[Ok(5, &[0]), Ok(5_005, &[5_000])], 6_000, vec![run(5, 5_005, 2)]),
-            ("slow start", &[Ok(300, &[0, 50])], 400, vec![gap(None, 0, None, Some(300)), run(300, 300, 2)]),
+            (
+                "steady",
+                &[Ok(5, &[0]), Ok(55, &[50]), Ok(105, &[100])],
+                200,
+                vec![run(5, 105, 3)],
+            ),
+            (
+                "sparse records make gaps by themselves",
+                &[Ok(5, &[0]), Ok(5_005, &[5_000])],
+                6_000,
+                vec![run(5, 5_005, 2)],
+            ),
+            (
+                "slow start",
+                &[Ok(300, &[0, 50])],
+                400,
+                vec![gap(None, 0, None, Some(300)), run(300, 300, 2)],
+            ),
             (
                 "a stall counts from the first record due in it",
-                &[Ok(5, &[0]), Error(60), Error(70), Ok(2_000, &[50, 100, 150])],
+                &[
+                    Ok(5, &[0]),
+                    Error(60),
+                    Error(70),
+                    Ok(2_000, &[50, 100, 150]),
+                ],
                 3_000,
-                vec![run(5, 5, 1), gap(Some(5), 50, Some(60), Some(2_000)), run(2_000, 2_000, 3)],
+                vec![
+                    run(5, 5, 1),
+                    gap(Some(5), 50, Some(60), Some(2_000)),
+                    run(2_000, 2_000, 3),
+                ],
             ),
             (
                 "failed records count too",
                 &[Ok(5, &[0]), Bad(&[50, 100]), Ok(2_000, &[1_990])],
                 3_000,
-                vec![run(5, 5, 1), gap(Some(5), 50, None, Some(2_000)), run(2_000, 2_000, 1)],
+                vec![
+                    run(5, 5, 1),
+                    gap(Some(5), 50, None, Some(2_000)),
+                    run(2_000, 2_000, 1),
+                ],
             ),
             (
                 "the delivery that ends it holds only older records",
                 &[Ok(100, &[95]), Ok(1_000, &[50, 90]), Ok(1_001, &[150])],
                 2_000,
-                vec![run(100, 100, 1), gap(Some(100), 150, None, Some(1_000)), run(1_000, 1_001, 3)],
+                vec![
+                    run(100, 100, 1),
+                    gap(Some(100), 150, None, Some(1_000)),
+                    run(1_000, 1_001, 3),
+                ],
             ),
             (
                 "the oldest record is not acknowledged first",
-                &[Ok(5, &[0]), Ok(2_000, &[1_500]), Ok(2_001, &[50, 100]), Ok(2_050, &[2_045])],
+                &[
+                    Ok(5, &[0]),
+                    Ok(2_000, &[1_500]),
+                    Ok(2_001, &[50, 100]),
+                    Ok(2_050, &[2_045]),
+                ],
                 3_000,
-                vec![run(5, 5, 1), gap(Some(5), 50, None, Some(2_000)), run(2_000, 2_050, 4)],
+                vec![
+                    run(5, 5, 1),
+                    gap(Some(5), 50, None, Some(2_000)),
+                    run(2_000, 2_050, 4),
+                ],
             ),
             (
                 "the same, and nothing was due in between",
@@ -349,18 +494,49 @@ mod tests {
                 2_000,
                 vec![run(100, 1_005, 4)],
             ),
-            ("late records of one batch each", &[Ok(300, &[0]), Ok(450, &[150]), Ok(600, &[300]), Ok(750, &[450])], 800, {
-                // Each ack comes 300 ms after its record was due, so only the first interval is an outage.
-                vec![gap(None, 0, None, Some(300)), run(300, 750, 4)]
-            }),
+            (
+                "late records of one batch each",
+                &[
+                    Ok(300, &[0]),
+                    Ok(450, &[150]),
+                    Ok(600, &[300]),
+                    Ok(750, &[450]),
+                ],
+                800,
+                {
+                    // Each ack comes 300 ms after its record was due, so only the first interval is
+                    // an outage.
+                    vec![gap(None, 0, None, Some(300)), run(300, 750, 4)]
+                },
+            ),
             (
                 "new records overtake the batch that waited",
-                &[Ok(5, &[0]), Error(60), Ok(8_000, &[7_990]), Ok(8_100, &[8_090]), Ok(8_900, &[50])],
+                &[
+                    Ok(5, &[0]),
+                    Error(60),
+                    Ok(8_000, &[7_990]),
+                    Ok(8_100, &[8_090]),
+                    Ok(8_900, &[50]),
+                ],
                 9_000,
-                vec![run(5, 5, 1), gap(Some(5), 50, Some(60), Some(8_000)), run(8_000, 8_900, 3)],
+                vec![
+                    run(5, 5, 1),
+                    gap(Some(5), 50, Some(60), Some(8_000)),
+                    run(8_000, 8_900, 3),
+                ],
             ),
-            ("never served", &[Bad(&[100]), Bad(&[50])], 5_000, vec![gap(None, 50, None, None)]),
-            ("lost at the end", &[Ok(5, &[0]), Error(60), Bad(&[50, 100])], 5_000, vec![run(5, 5, 1), gap(Some(5), 50, Some(60), None)]),
+            (
+                "never served",
+                &[Bad(&[100]), Bad(&[50])],
+                5_000,
+                vec![gap(None, 50, None, None)],
+            ),
+            (
+                "lost at the end",
+                &[Ok(5, &[0]), Error(60), Bad(&[50, 100])],
+                5_000,
+                vec![run(5, 5, 1), gap(Some(5), 50, Some(60), None)],
+            ),
         ];
         for (name, script, end, events) in table {
             assert_eq!(play(script, end), events, "{name}");
@@ -378,9 +554,14 @@ mod tests {
     }
 
     proptest! {
-        /// For any delivery order, every acknowledged record is in exactly one run, runs do not overlap, and gaps lie between them.
+        /// For any delivery order, every acknowledged record is in exactly one run, runs do not
+        /// overlap, and gaps lie between them.
         #[test]
-        fn every_acknowledged_record_is_in_exactly_one_run(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
+        fn every_acknowledged_record_is_in_exactly_one_run(
+            steps in prop::collection::vec(
+                (0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60
+            )
+        ) {
             let mut pair = Pair::default();
             let mut events = Vec::new();
             let mut at = 1_000;
@@ -400,10 +581,18 @@ mod tests {
             for event in events {
                 match event {
                     PairEvent::Run(run) => {
-                        prop_assert!(run.first_ok <= run.last_ok && last_ok.is_none_or(|last| last <= run.first_ok));
+                        prop_assert!(
+                            run.first_ok <= run.last_ok
+                                && last_ok.is_none_or(|last| last <= run.first_ok)
+                        );
                         (records, last_ok) = (records + run.records, Some(run.last_ok));
                     }
-                    PairEvent::Gap { last_ok: before, first_due, first_ok, .. } => {
+                    PairEvent::Gap {
+                        last_ok: before,
+                        first_due,
+                        first_ok,
+                        ..
+                    } => {
                         prop_assert_eq!(before, last_ok);
                         prop_assert!(before.is_none_or(|before| first_due > before));
                         if let Some(first_ok) = first_ok {

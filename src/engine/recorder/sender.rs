@@ -1,4 +1,5 @@
-//! Per-sender recorder state: totals, producer-partition pairs, and the outcome that a closed loop waits for.
+//! Per-sender recorder state: totals, producer-partition pairs, and the outcome that a closed loop
+//! waits for.
 
 use std::sync::Arc;
 
@@ -39,7 +40,10 @@ pub(crate) struct Waiting {
 impl SenderState {
     /// `waits`: the sender runs a closed loop.
     pub(crate) fn new(waits: bool) -> Self {
-        Self { waiting: waits.then(Box::default), ..Self::default() }
+        Self {
+            waiting: waits.then(Box::default),
+            ..Self::default()
+        }
     }
 
     /// The pair of a topic and partition, created on first use.
@@ -54,15 +58,20 @@ impl SenderState {
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs_mut(&mut self) -> impl Iterator<Item = (usize, PartitionIndex, &mut Pair)> {
-        self.pairs.iter_mut().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
+        self.pairs
+            .iter_mut()
+            .map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
-        self.pairs.iter().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
+        self.pairs
+            .iter()
+            .map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
-    /// Records an acknowledgement. An ack on any partition of a topic also ends the outage of records that never got a partition.
+    /// Records an acknowledgement. An ack on any partition of a topic also ends the outage of
+    /// records that never got a partition.
     pub(crate) fn ok(
         &mut self,
         at: Moment,
@@ -72,12 +81,23 @@ impl SenderState {
         events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
-        if self.known_pair(topic, NO_PARTITION).is_some_and(|pair| pair.unserved().is_some()) {
-            let last_ok = self.pairs().filter(|(own, ..)| *own == topic).filter_map(|(.., pair)| pair.last_ok()).max();
+        if self
+            .known_pair(topic, NO_PARTITION)
+            .is_some_and(|pair| pair.unserved().is_some())
+        {
+            let last_ok = self
+                .pairs()
+                .filter(|(own, ..)| *own == topic)
+                .filter_map(|(.., pair)| pair.last_ok())
+                .max();
             self.pair(topic, NO_PARTITION).served(at, last_ok, &mut own);
             events.extend(own.drain(..).map(|event| (NO_PARTITION, event)));
         }
-        self.pair(topic, partition).ok(at, records.iter().map(|record| mark::due(record.mark)), &mut own);
+        self.pair(topic, partition).ok(
+            at,
+            records.iter().map(|record| mark::due(record.mark)),
+            &mut own,
+        );
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
@@ -89,19 +109,26 @@ impl SenderState {
         events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
-        self.pair(topic, partition).bad(records.iter().map(|record| mark::due(record.mark)), &mut own);
+        self.pair(topic, partition).bad(
+            records.iter().map(|record| mark::due(record.mark)),
+            &mut own,
+        );
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
     pub(crate) fn complete(&mut self, records: &[RecordTag]) {
         self.completed += records.len() as u64;
         if self.outstanding > 0 {
-            let earlier = records.iter().filter(|record| record.number < self.checkpoint).count();
+            let earlier = records
+                .iter()
+                .filter(|record| record.number < self.checkpoint)
+                .count();
             self.outstanding = self.outstanding.saturating_sub(earlier as u64);
         }
     }
 
-    /// Sets a checkpoint after `sent` records. Returns how many from before the previous one have no outcome.
+    /// Sets a checkpoint after `sent` records. Returns how many from before the previous one have
+    /// no outcome.
     pub(crate) fn checkpoint(&mut self, sent: u64) -> u64 {
         self.checkpoint = sent;
         std::mem::replace(&mut self.outstanding, sent.saturating_sub(self.completed))
@@ -129,14 +156,19 @@ impl Waiting {
         gives_up
     }
 
-    /// Handles an outcome and wakes the sender if it is waiting. Returns `false` if the record was abandoned, and so already counted.
+    /// Handles an outcome and wakes the sender if it is waiting. Returns `false` if the record was
+    /// abandoned, and so already counted.
     pub(crate) fn settle(&mut self, mark: u64) -> bool {
         if self.is_waiting(mark) {
             self.for_mark = None;
             self.outcome_known.notify_one();
             return true;
         }
-        match self.abandoned.iter().position(|abandoned| *abandoned == mark) {
+        match self
+            .abandoned
+            .iter()
+            .position(|abandoned| *abandoned == mark)
+        {
             Some(index) => {
                 self.abandoned.swap_remove(index);
                 false

@@ -1,4 +1,5 @@
-//! The metrics that a kind of client supports. Unsupported ones are reported as unknown, never as 0.
+//! The metrics that a kind of client supports. Unsupported ones are reported as unknown, never
+//! as 0.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SupportedMetrics {
@@ -13,11 +14,22 @@ pub(crate) struct SupportedMetrics {
 
 impl SupportedMetrics {
     /// The native producer.
-    pub(crate) const ALL: Self =
-        Self { metadata_requests: true, metadata_bytes: true, waits_for_metadata: true, waits_for_memory: true, unserved: true };
+    pub(crate) const ALL: Self = Self {
+        metadata_requests: true,
+        metadata_bytes: true,
+        waits_for_metadata: true,
+        waits_for_memory: true,
+        unserved: true,
+    };
 
-    /// librdkafka queues records before it knows their partitions, so a send never waits for metadata.
+    /// librdkafka queues records before it knows their partitions, so a send never waits for
+    /// metadata.
     #[cfg(feature = "librdkafka")]
-    pub(crate) const LIBRDKAFKA: Self =
-        Self { metadata_requests: true, metadata_bytes: false, waits_for_metadata: false, waits_for_memory: true, unserved: false };
+    pub(crate) const LIBRDKAFKA: Self = Self {
+        metadata_requests: true,
+        metadata_bytes: false,
+        waits_for_metadata: false,
+        waits_for_memory: true,
+        unserved: false,
+    };
 }

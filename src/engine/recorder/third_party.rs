@@ -1,4 +1,5 @@
-//! Metadata requests of a third-party client, which reports their times and nodes, but not their reasons or sizes.
+//! Metadata requests of a third-party client, which reports their times and nodes, but not their
+//! reasons or sizes.
 
 use crate::clock::{Moment, micros};
 use crate::engine::recorder::GroupRecorder;
@@ -44,8 +45,15 @@ impl ThirdPartyRequest {
 impl ClientRecorder {
     /// Records a transaction of this client for the audit.
     #[cfg(feature = "librdkafka")]
-    pub(crate) fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
-        self.group.ledger.claims().transactions.record(&self.group.name, self.first, transaction);
+    pub(crate) fn transaction(
+        &self,
+        transaction: crate::audit::consumed::transactions::Transaction,
+    ) {
+        self.group
+            .ledger
+            .claims()
+            .transactions
+            .record(&self.group.name, self.first, transaction);
     }
 
     #[cfg(feature = "librdkafka")]
@@ -53,12 +61,23 @@ impl ClientRecorder {
         self.group.observe(all);
     }
 
-    /// Records a Metadata request. A previous one that is still in flight is reported as `unanswered`.
+    /// Records a Metadata request. A previous one that is still in flight is reported as
+    /// `unanswered`.
     pub(crate) fn metadata_request_sent(&self, at: Moment, node: BrokerId) {
         let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
-        let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
-        let unanswered = unanswered.map(|request| request.event(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
+        let unanswered = lifecycle
+            .third_party_request
+            .replace(ThirdPartyRequest { sent_at: at, node });
+        let unanswered = unanswered.map(|request| {
+            request.event(
+                at,
+                &self.group,
+                self.first,
+                lifecycle.update_version,
+                "unanswered",
+            )
+        });
         // The last reason is the unknown one.
         lifecycle.count_requests(REASONS.len() - 1, 1, &self.group);
         drop(state);
@@ -67,15 +86,33 @@ impl ClientRecorder {
         }
     }
 
-    /// Completes the request in flight, if any. `update_version` is the client's new version, if it changed.
-    pub(crate) fn metadata_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
+    /// Completes the request in flight, if any. `update_version` is the client's new version, if it
+    /// changed.
+    pub(crate) fn metadata_request_done(
+        &self,
+        at: Moment,
+        outcome: MetadataOutcome,
+        update_version: Option<UpdateVersion>,
+    ) {
         let mut state = self.state.lock();
         let lifecycle = &mut state.lifecycle;
         lifecycle.update_version = update_version.unwrap_or(lifecycle.update_version);
-        let Some(request) = lifecycle.third_party_request.take() else { return };
-        let event = request.event(at, &self.group, self.first, lifecycle.update_version, outcome_name(outcome));
+        let Some(request) = lifecycle.third_party_request.take() else {
+            return;
+        };
+        let event = request.event(
+            at,
+            &self.group,
+            self.first,
+            lifecycle.update_version,
+            outcome_name(outcome),
+        );
         if outcome == MetadataOutcome::Updated {
-            self.group.shards.local().series(Series::MetadataRoundTrip).record(micros(at.since(request.sent_at)));
+            self.group
+                .shards
+                .local()
+                .series(Series::MetadataRoundTrip)
+                .record(micros(at.since(request.sent_at)));
         }
         drop(state);
         self.group.events.emit(at, event);

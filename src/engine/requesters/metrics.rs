@@ -18,7 +18,11 @@ pub(super) struct RequesterMetrics {
 
 impl RequesterMetrics {
     pub(super) fn connected(&mut self, is_connected: bool) {
-        let change: fn(u64, u64) -> u64 = if is_connected { u64::saturating_add } else { u64::saturating_sub };
+        let change: fn(u64, u64) -> u64 = if is_connected {
+            u64::saturating_add
+        } else {
+            u64::saturating_sub
+        };
         self.counts.connected = change(self.counts.connected, 1);
     }
 
@@ -33,7 +37,12 @@ impl RequesterMetrics {
         self.counts.response_bytes += response_bytes;
     }
 
-    pub(super) fn responded(&mut self, round_trip: Duration, response: Duration, content: &ResponseCounts) {
+    pub(super) fn responded(
+        &mut self,
+        round_trip: Duration,
+        response: Duration,
+        content: &ResponseCounts,
+    ) {
         self.counts.in_flight -= 1;
         self.counts.ok += 1;
         self.round_trip.record(micros(round_trip));
@@ -56,14 +65,26 @@ impl RequesterMetrics {
         let left = std::mem::take(&mut self.counts.in_flight);
         self.counts.failed += left;
         if left > 0 {
-            *self.counts.errors.entry("unanswered".to_owned()).or_default() += left;
+            *self
+                .counts
+                .errors
+                .entry("unanswered".to_owned())
+                .or_default() += left;
         }
     }
 
     /// Returns and resets the counts. The gauges keep their values.
     pub(super) fn take(&mut self) -> RequesterSecond {
-        let RequesterSecond { in_flight, connected, .. } = self.counts;
-        let gauges = RequesterSecond { in_flight, connected, ..RequesterSecond::default() };
+        let RequesterSecond {
+            in_flight,
+            connected,
+            ..
+        } = self.counts;
+        let gauges = RequesterSecond {
+            in_flight,
+            connected,
+            ..RequesterSecond::default()
+        };
         let mut counts = std::mem::replace(&mut self.counts, gauges);
         // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
         let _ = counts.put_times(&self.round_trip, &self.response);
@@ -88,24 +109,60 @@ mod tests {
     #[test]
     fn counts_are_reported_once_and_gauges_keep_their_values() {
         let mut metrics = RequesterMetrics::default();
-        let closed = RpcError::Closed { address: HostPort::new("127.0.0.1", 1), source: std::io::ErrorKind::ConnectionReset.into() };
+        let closed = RpcError::Closed {
+            address: HostPort::new("127.0.0.1", 1),
+            source: std::io::ErrorKind::ConnectionReset.into(),
+        };
         metrics.connected(true);
         for _ in 0..3 {
             metrics.sent(BrokerId(2));
         }
-        let content = ResponseCounts { codes: vec![ErrorCode(3)], topics: 1, partitions: 0 };
-        metrics.responded(Duration::from_micros(300), Duration::from_micros(900), &content);
+        let content = ResponseCounts {
+            codes: vec![ErrorCode(3)],
+            topics: 1,
+            partitions: 0,
+        };
+        metrics.responded(
+            Duration::from_micros(300),
+            Duration::from_micros(900),
+            &content,
+        );
         metrics.failed(&closed);
         let counts = metrics.take();
-        assert_eq!((counts.sent, counts.ok, counts.failed, counts.in_flight, counts.connected), (3, 1, 1, 1, 1));
-        assert_eq!((counts.round_trip_max_us, counts.response_max_us), (300, 900));
-        assert_eq!((counts.topics_max, counts.partitions_max), (Some(1), Some(0)));
+        assert_eq!(
+            (
+                counts.sent,
+                counts.ok,
+                counts.failed,
+                counts.in_flight,
+                counts.connected
+            ),
+            (3, 1, 1, 1, 1)
+        );
+        assert_eq!(
+            (counts.round_trip_max_us, counts.response_max_us),
+            (300, 900)
+        );
+        assert_eq!(
+            (counts.topics_max, counts.partitions_max),
+            (Some(1), Some(0))
+        );
         assert_eq!(counts.by_node, BTreeMap::from([("2".to_owned(), 3)]));
-        assert_eq!(counts.errors, BTreeMap::from([("3".to_owned(), 1), ("disconnected".to_owned(), 1)]));
-        let nothing = RequesterSecond { in_flight: 1, connected: 1, ..RequesterSecond::default() };
+        assert_eq!(
+            counts.errors,
+            BTreeMap::from([("3".to_owned(), 1), ("disconnected".to_owned(), 1)])
+        );
+        let nothing = RequesterSecond {
+            in_flight: 1,
+            connected: 1,
+            ..RequesterSecond::default()
+        };
         assert_eq!(metrics.take(), nothing);
         metrics.fail_in_flight();
         let counts = metrics.take();
-        assert_eq!((counts.failed, counts.in_flight, counts.errors["unanswered"]), (1, 0, 1));
+        assert_eq!(
+            (counts.failed, counts.in_flight, counts.errors["unanswered"]),
+            (1, 0, 1)
+        );
     }
 }

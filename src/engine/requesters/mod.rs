@@ -6,9 +6,10 @@
 //!            \-> reporter (one per group): emits the metrics as an event once a second
 //! ```
 //!
-//! Like Kafka's clients, a requester has one request in flight at a time. Requests that become due meanwhile are sent afterwards; none is
-//! skipped. It uses one broker until a failure, then backs off and moves to the next. Requester N starts with broker N in the list.
-//! Producers' own Metadata requests (`kafka::core`) are counted separately.
+//! Like Kafka's clients, a requester has one request in flight at a time. Requests that become due
+//! meanwhile are sent afterwards; none is skipped. It uses one broker until a failure, then backs
+//! off and moves to the next. Requester N starts with broker N in the list. Producers' own Metadata
+//! requests (`kafka::core`) are counted separately.
 
 mod metrics;
 mod requester;
@@ -55,13 +56,21 @@ impl GroupState {
     }
 
     fn due_times(&self, index: u32) -> DueTimes {
-        DueTimes::constant(self.spec.rate_per_second, ProducerIndex(index), self.spec.count)
+        DueTimes::constant(
+            self.spec.rate_per_second,
+            ProducerIndex(index),
+            self.spec.count,
+        )
     }
 }
 
 /// All requester groups form one workload, because they share a thread.
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    if plan.requesters.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.requesters.as_slice()))] }
+    if plan.requesters.is_empty() {
+        Vec::new()
+    } else {
+        vec![Ok(Box::new(plan.requesters.as_slice()))]
+    }
 }
 
 impl Workload for &[RequesterGroup] {
@@ -69,7 +78,11 @@ impl Workload for &[RequesterGroup] {
         run.requesters.extend(self.iter().map(info));
     }
 
-    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+    fn start<'a>(
+        &'a self,
+        brokers: &'a [(BrokerId, HostPort)],
+        context: &'a EngineContext,
+    ) -> Starting<'a> {
         Box::pin(async { start(self, brokers, context) })
     }
 }
@@ -81,7 +94,11 @@ fn info(group: &RequesterGroup) -> RequesterInfo {
         TopicList::Named(topics) if topics.len() == 1 => "1 topic".to_owned(),
         TopicList::Named(topics) => format!("{} topics", topics.len()),
     };
-    RequesterInfo { name: group.name.clone(), requesters: group.count, list }
+    RequesterInfo {
+        name: group.name.clone(),
+        requesters: group.count,
+        list,
+    }
 }
 
 /// Starts all groups. `brokers` are the listeners that clients use.
@@ -93,10 +110,18 @@ pub fn start(
     brokers: &[(BrokerId, HostPort)],
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
-    work(groups, brokers, context).start("chaos-requesters", groups.first().map_or("", |group| &group.name), context)
+    work(groups, brokers, context).start(
+        "chaos-requesters",
+        groups.first().map_or("", |group| &group.name),
+        context,
+    )
 }
 
-pub(super) fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
+pub(super) fn work(
+    groups: &[RequesterGroup],
+    brokers: &[(BrokerId, HostPort)],
+    context: &EngineContext,
+) -> Work {
     let mut work = Work::new();
     for group in groups {
         let topics = match &group.list {
@@ -116,7 +141,11 @@ pub(super) fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], 
         if group.indexes().is_empty() {
             continue;
         }
-        work.clients.extend(group.indexes().map(|index| Box::pin(Requester::new(Arc::clone(&group), index).run()) as _));
+        work.clients.extend(
+            group
+                .indexes()
+                .map(|index| Box::pin(Requester::new(Arc::clone(&group), index).run()) as _),
+        );
         work.reporters.push(second::reporter(group));
     }
     work

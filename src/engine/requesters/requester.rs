@@ -1,7 +1,7 @@
 //! One requester: waits until a request is due, sends it to its broker, and waits for the response.
 //!
-//! A request counts as *late* only while the requester keeps up. Time spent waiting for an earlier response or a connection shows in its
-//! response time.
+//! A request counts as *late* only while the requester keeps up. Time spent waiting for an earlier
+//! response or a connection shows in its response time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,15 @@ impl Requester {
         let client_id = format!("{}-{index}", group.spec.name);
         let due_times = group.due_times(index);
         // Each starts with a different broker, so that a group spreads over all of them.
-        Self { group, client_id, due_times, broker: index as usize, connection: None, backoff: BACKOFF, is_behind: false }
+        Self {
+            group,
+            client_id,
+            due_times,
+            broker: index as usize,
+            connection: None,
+            backoff: BACKOFF,
+            is_behind: false,
+        }
     }
 
     /// Sends requests until no more are due.
@@ -64,7 +72,12 @@ impl Requester {
     /// Waits until the next request is due; `None`: there are no more.
     async fn next_due(&mut self) -> Option<Moment> {
         let due = self.group.active_from + Duration::from_micros(self.due_times.next_us());
-        let active_until = self.group.spec.active.until.map(|until| self.group.context.load_start + until);
+        let active_until = self
+            .group
+            .spec
+            .active
+            .until
+            .map(|until| self.group.context.load_start + until);
         if active_until.is_some_and(|until| due >= until) {
             return None;
         }
@@ -91,11 +104,17 @@ impl Requester {
         let group = Arc::clone(&self.group);
         let clock = &group.context.clock;
         if !self.is_behind {
-            group.context.generator.late(&[micros(clock.now().since(due))]);
+            group
+                .context
+                .generator
+                .late(&[micros(clock.now().since(due))]);
         }
-        // Until it has caught up, delays are caused by connections and responses, not by the generator.
+        // Until it has caught up, delays are caused by connections and responses, not by the
+        // generator.
         self.is_behind = true;
-        let Some((node, mut connection)) = self.connection().await else { return false };
+        let Some((node, mut connection)) = self.connection().await else {
+            return false;
+        };
         let sent_at = clock.now();
         group.metrics.lock().sent(node);
         let (response, traffic) = connection.ask(&group.request, REQUEST_TIMEOUT).await;
@@ -120,12 +139,16 @@ impl Requester {
     /// The current connection, or a new one to its broker.
     async fn connection(&mut self) -> Option<(BrokerId, MetadataRequester)> {
         let group = Arc::clone(&self.group);
-        let (node, listener): &(BrokerId, HostPort) = group.brokers.get(self.broker.checked_rem(group.brokers.len())?)?;
+        let (node, listener): &(BrokerId, HostPort) = group
+            .brokers
+            .get(self.broker.checked_rem(group.brokers.len())?)?;
         if let Some(connection) = self.connection.take() {
             return Some((*node, connection));
         }
         let client = group.context.security.named(&self.client_id);
-        match MetadataRequester::connect(listener, &client, CONNECT_TIMEOUT, &group.context.clock).await {
+        match MetadataRequester::connect(listener, &client, CONNECT_TIMEOUT, &group.context.clock)
+            .await
+        {
             Ok(connection) => {
                 group.metrics.lock().connected(true);
                 Some((*node, connection))

@@ -23,21 +23,37 @@ struct Fixture {
 impl Fixture {
     async fn new() -> Self {
         let state = fake_state(1);
-        state.lock().unwrap().topics.insert("orders".to_owned(), vec![vec![1]; 20]);
-        let brokers = vec![FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await];
+        state
+            .lock()
+            .unwrap()
+            .topics
+            .insert("orders".to_owned(), vec![vec![1]; 20]);
+        let brokers = vec![
+            FakeBroker::start(1, 0, &state).await,
+            FakeBroker::start(2, 0, &state).await,
+        ];
         let clock = Clock::real();
         let load_start = clock.now() + Duration::from_millis(20);
         let (events, source) = channel::channel(load_start, 0, 1_024);
         let context = fixtures::context(&clock, load_start, events);
-        Self { state, brokers, context, source }
+        Self {
+            state,
+            brokers,
+            context,
+            source,
+        }
     }
 
     fn listeners(&self) -> Vec<(BrokerId, HostPort)> {
-        (1..).map(BrokerId).zip(self.brokers.iter().map(FakeBroker::host_port)).collect()
+        (1..)
+            .map(BrokerId)
+            .zip(self.brokers.iter().map(FakeBroker::host_port))
+            .collect()
     }
 
     fn start(&self, groups: &[RequesterGroup]) -> Box<dyn GroupHandle> {
-        let (handle, work) = work(groups, &self.listeners(), &self.context).split(self.context.clone());
+        let (handle, work) =
+            work(groups, &self.listeners(), &self.context).split(self.context.clone());
         tokio::spawn(work);
         Box::new(handle)
     }
@@ -46,9 +62,17 @@ impl Fixture {
     fn reported(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
         while let Some(timed) = self.source.try_next() {
-            let Event::RequesterSecond(second) = timed.event else { panic!("{timed:?}") };
+            let Event::RequesterSecond(second) = timed.event else {
+                panic!("{timed:?}")
+            };
             let sum = sums.entry(second.group.clone()).or_default();
-            assert_eq!(second.round_trips().unwrap().map_or(0, |times| times.count()), second.ok);
+            assert_eq!(
+                second
+                    .round_trips()
+                    .unwrap()
+                    .map_or(0, |times| times.count()),
+                second.ok
+            );
             sum.due += second.due;
             sum.sent += second.sent;
             sum.ok += second.ok;
@@ -67,15 +91,27 @@ impl Fixture {
 }
 
 fn group(name: &str, count: u32, rate_per_second: f64, list: TopicList) -> RequesterGroup {
-    let active = Active { from: Duration::ZERO, until: None };
-    RequesterGroup { name: name.to_owned(), count, rate_per_second, list, active }
+    let active = Active {
+        from: Duration::ZERO,
+        until: None,
+    };
+    RequesterGroup {
+        name: name.to_owned(),
+        count,
+        rate_per_second,
+        list,
+        active,
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_due_request_is_sent_completed_and_counted_by_node() {
     let mut fixture = Fixture::new().await;
     let mut late = group("late", 1, 100.0, TopicList::Nothing);
-    late.active = Active { from: Duration::from_millis(100), until: Some(Duration::from_millis(200)) };
+    late.active = Active {
+        from: Duration::from_millis(100),
+        until: Some(Duration::from_millis(200)),
+    };
     let handle = fixture.start(&[group("storm", 4, 50.0, TopicList::All), late]);
     let end = fixture.context.load_start + Duration::from_millis(400);
     handle.stop_sending(end);
@@ -84,22 +120,47 @@ async fn every_due_request_is_sent_completed_and_counted_by_node() {
     let reported = fixture.reported();
     let storm = &reported["storm"];
     // Each of the four sends every 20 ms, starting 5 ms apart. None is due exactly at the end.
-    assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (80, 80, 80, 0), "{storm:?}");
+    assert_eq!(
+        (storm.due, storm.sent, storm.ok, storm.failed),
+        (80, 80, 80, 0),
+        "{storm:?}"
+    );
     assert_eq!((storm.in_flight, storm.connected), (0, 0));
-    assert_eq!(storm.by_node, BTreeMap::from([("1".to_owned(), 40), ("2".to_owned(), 40)]));
+    assert_eq!(
+        storm.by_node,
+        BTreeMap::from([("1".to_owned(), 40), ("2".to_owned(), 40)])
+    );
     assert_eq!(storm.errors, BTreeMap::new());
     let late = &reported["late"];
     assert_eq!((late.due, late.ok), (10, 10));
-    assert_eq!((storm.topics_max, storm.partitions_max, late.topics_max), (Some(1), Some(20), Some(0)));
-    assert!(storm.response_bytes / storm.ok > late.response_bytes / late.ok, "all topics against none");
-    let clients = fixture.state.lock().unwrap().requests.iter().map(|(client, ..)| client.clone()).collect::<Vec<_>>();
+    assert_eq!(
+        (storm.topics_max, storm.partitions_max, late.topics_max),
+        (Some(1), Some(20), Some(0))
+    );
+    assert!(
+        storm.response_bytes / storm.ok > late.response_bytes / late.ok,
+        "all topics against none"
+    );
+    let clients = fixture
+        .state
+        .lock()
+        .unwrap()
+        .requests
+        .iter()
+        .map(|(client, ..)| client.clone())
+        .collect::<Vec<_>>();
     assert!(clients.contains(&"storm-3".to_owned()) && clients.contains(&"late-0".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_requester_that_loses_its_broker_moves_to_the_next_and_skips_nothing() {
     let mut fixture = Fixture::new().await;
-    let handle = fixture.start(&[group("storm", 2, 50.0, TopicList::Named(vec!["nothing".into()]))]);
+    let handle = fixture.start(&[group(
+        "storm",
+        2,
+        50.0,
+        TopicList::Named(vec!["nothing".into()]),
+    )]);
     tokio::time::sleep(Duration::from_millis(150)).await;
     fixture.brokers.remove(0).stop().await;
     tokio::time::sleep(Duration::from_millis(300)).await;
@@ -107,9 +168,15 @@ async fn a_requester_that_loses_its_broker_moves_to_the_next_and_skips_nothing()
     let storm = fixture.reported().remove("storm").unwrap();
     assert_eq!(storm.due, storm.sent, "{storm:?}");
     assert_eq!(storm.sent, storm.ok + storm.failed);
-    assert!(storm.failed >= 1 && storm.errors.contains_key("disconnected"), "{storm:?}");
+    assert!(
+        storm.failed >= 1 && storm.errors.contains_key("disconnected"),
+        "{storm:?}"
+    );
     assert!(storm.by_node["2"] > storm.by_node["1"]);
-    assert_eq!(storm.errors["3"], storm.ok, "each response reports an unknown topic");
+    assert_eq!(
+        storm.errors["3"], storm.ok,
+        "each response reports an unknown topic"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -136,7 +203,11 @@ async fn requests_in_flight_at_the_end_are_reported_as_failed() {
     tokio::time::sleep(Duration::from_millis(100)).await;
     handle.finish(Duration::from_millis(10)).await;
     let storm = fixture.reported().remove("storm").unwrap();
-    assert_eq!((storm.in_flight, storm.failed, storm.errors["unanswered"]), (0, 2, 2), "{storm:?}");
+    assert_eq!(
+        (storm.in_flight, storm.failed, storm.errors["unanswered"]),
+        (0, 2, 2),
+        "{storm:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,7 +224,11 @@ async fn a_slow_connection_does_not_count_as_generator_lateness() {
     assert!(storm.ok >= 20 && storm.ok == storm.due, "{storm:?}");
     let mut lateness = LatencyHistogram::new();
     fixture.context.generator.take_second(0, &mut lateness);
-    assert!(lateness.count() >= 1 && lateness.max_us() <= 1_000, "{} us", lateness.max_us());
+    assert!(
+        lateness.count() >= 1 && lateness.max_us() <= 1_000,
+        "{} us",
+        lateness.max_us()
+    );
 }
 
 #[tokio::test]
@@ -161,6 +236,13 @@ async fn a_dropped_group_ends_at_once_and_reports_nothing_more() {
     let mut fixture = Fixture::new().await;
     // No second ends before the drop, however slow the machine is.
     fixture.context.load_start = fixture.context.load_start + Duration::from_secs(3_600);
-    drop(start(&[group("storm", 50, 10.0, TopicList::All)], &fixture.listeners(), &fixture.context).unwrap());
+    drop(
+        start(
+            &[group("storm", 50, 10.0, TopicList::All)],
+            &fixture.listeners(),
+            &fixture.context,
+        )
+        .unwrap(),
+    );
     assert!(fixture.reported().is_empty());
 }

@@ -30,20 +30,49 @@ struct Observed {
 }
 
 /// Adds the reporting of these proxies to the handle of their clients.
-pub(in crate::engine) fn observed(clients: Box<dyn GroupHandle>, wires: Vec<Wire>, context: &EngineContext) -> Box<dyn GroupHandle> {
+pub(in crate::engine) fn observed(
+    clients: Box<dyn GroupHandle>,
+    wires: Vec<Wire>,
+    context: &EngineContext,
+) -> Box<dyn GroupHandle> {
     if wires.is_empty() {
         return clients;
     }
     let closed = CancellationToken::new();
-    let start = |wire: &Wire| AbortOnDropHandle::new(tokio::spawn(report(wire.clone(), context.clone(), closed.clone())));
-    Box::new(Observed { clients, reporting: wires.iter().map(start).collect(), wires, closed })
+    let start = |wire: &Wire| {
+        AbortOnDropHandle::new(tokio::spawn(report(
+            wire.clone(),
+            context.clone(),
+            closed.clone(),
+        )))
+    };
+    Box::new(Observed {
+        clients,
+        reporting: wires.iter().map(start).collect(),
+        wires,
+        closed,
+    })
 }
 
-async fn report(wire: Wire, EngineContext { clock, events, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
+async fn report(
+    wire: Wire,
+    EngineContext {
+        clock,
+        events,
+        load_start,
+        steady,
+        ledger,
+        ..
+    }: EngineContext,
+    closed: CancellationToken,
+) {
     let is_app = wire.tracker().outbox.role == Role::App;
     let report_service = |service| is_app.then(|| ledger.service.report(&wire.name, service));
     report_service(GroupService::default());
-    wire.apply(Input::LoadStarted { start: load_start, steady });
+    wire.apply(Input::LoadStarted {
+        start: load_start,
+        steady,
+    });
     let flush = || {
         let mut tracker = wire.tracker();
         let derived = tracker.outbox.take();
@@ -65,17 +94,29 @@ async fn report(wire: Wire, EngineContext { clock, events, load_start, steady, l
             flush();
         }
     });
-    let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, is_last| {
-        if let Some(evidence) = wire.printed.lock().take(&wire.name, second) {
-            events.emit(at, evidence.into_event());
-        }
-        let mut tracker = wire.tracker();
-        if is_last {
-            tracker.apply(at, Input::Finished);
-        }
-        tracker.apply(at, Input::Second { second, is_refusing: wire.proxy.is_refusing() });
-        report_service(tracker.service);
-    });
+    let seconds = each_second(
+        &clock,
+        clock.now().max(load_start),
+        steady,
+        &closed,
+        |second, at, is_last| {
+            if let Some(evidence) = wire.printed.lock().take(&wire.name, second) {
+                events.emit(at, evidence.into_event());
+            }
+            let mut tracker = wire.tracker();
+            if is_last {
+                tracker.apply(at, Input::Finished);
+            }
+            tracker.apply(
+                at,
+                Input::Second {
+                    second,
+                    is_refusing: wire.proxy.is_refusing(),
+                },
+            );
+            report_service(tracker.service);
+        },
+    );
     tokio::join!(ticks, seconds);
     flush();
     // Dropping the writer completes its file.
@@ -83,7 +124,12 @@ async fn report(wire: Wire, EngineContext { clock, events, load_start, steady, l
     if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
         events.emit(clock.now(), Event::ProxyRefused { connections });
     }
-    ledger.claims().apps.claims.extend(wire.tracker().claims.take().map(|claims| (wire.name.clone(), claims)));
+    ledger.claims().apps.claims.extend(
+        wire.tracker()
+            .claims
+            .take()
+            .map(|claims| (wire.name.clone(), claims)),
+    );
 }
 
 impl GroupHandle for Observed {
@@ -92,7 +138,12 @@ impl GroupHandle for Observed {
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        let Self { clients, wires, closed, reporting } = *self;
+        let Self {
+            clients,
+            wires,
+            closed,
+            reporting,
+        } = *self;
         for wire in &wires {
             wire.apply(Input::Closed);
         }

@@ -32,7 +32,8 @@ impl HistoryWriter {
         let (stop, stopped) = mpsc::channel();
         let work = move || {
             let take = || {
-                let is_last = stopped.recv_timeout(WRITE_INTERVAL) != Err(RecvTimeoutError::Timeout);
+                let is_last =
+                    stopped.recv_timeout(WRITE_INTERVAL) != Err(RecvTimeoutError::Timeout);
                 let inputs = tracker.lock().history.waiting.as_mut().map(std::mem::take);
                 (inputs.unwrap_or_default(), is_last)
             };
@@ -41,7 +42,14 @@ impl HistoryWriter {
             }
             tracker.lock().history.waiting = None;
         };
-        Ok(Self { stop, thread: Some(thread::Builder::new().name("chaos-history".to_owned()).spawn(work)?) })
+        Ok(Self {
+            stop,
+            thread: Some(
+                thread::Builder::new()
+                    .name("chaos-history".to_owned())
+                    .spawn(work)?,
+            ),
+        })
     }
 }
 
@@ -54,7 +62,11 @@ impl Drop for HistoryWriter {
 }
 
 /// `take` returns the next inputs, and whether they are the last.
-fn write(file: File, bytes_max: u64, mut take: impl FnMut() -> (Vec<(u64, Input)>, bool)) -> io::Result<()> {
+fn write(
+    file: File,
+    bytes_max: u64,
+    mut take: impl FnMut() -> (Vec<(u64, Input)>, bool),
+) -> io::Result<()> {
     let mut lines = BufWriter::with_capacity(64 << 10, GzEncoder::new(file, Compression::new(2)));
     loop {
         let (inputs, is_last) = take();
@@ -82,7 +94,14 @@ mod tests {
             let take = || {
                 taken += 1;
                 (
-                    (0..1_000u64).map(|at| ((taken * 1_000 + at).wrapping_mul(0x9e37_79b9_7f4a_7c15), Input::Tick)).collect(),
+                    (0..1_000u64)
+                        .map(|at| {
+                            (
+                                (taken * 1_000 + at).wrapping_mul(0x9e37_79b9_7f4a_7c15),
+                                Input::Tick,
+                            )
+                        })
+                        .collect(),
                     taken == batches,
                 )
             };

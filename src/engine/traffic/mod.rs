@@ -1,6 +1,8 @@
-//! Measures clients from the wire: puts them behind a protocol-aware proxy, and passes its observations to `judge`.
+//! Measures clients from the wire: puts them behind a protocol-aware proxy, and passes its
+//! observations to `judge`.
 //!
-//! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
+//! Applications are measured only like this. Producer and consumer groups opt in with
+//! `observe = "wire"`.
 
 mod access;
 mod handle;
@@ -64,7 +66,12 @@ impl Wire {
         plan: &Scenario,
         (name, engine): (&str, EngineKind),
         role: Role,
-        SetupContext { cluster, clock, allows_writes, .. }: SetupContext<'_>,
+        SetupContext {
+            cluster,
+            clock,
+            allows_writes,
+            ..
+        }: SetupContext<'_>,
     ) -> Result<(Self, Access), EngineError> {
         let start = || {
             let mut config = ProxyConfig::of(cluster, name, plan.seed);
@@ -75,8 +82,12 @@ impl Wire {
                 allows_writes,
                 is_known_to_clients: true,
             });
-            let access = access::set_up(&mut config, &cluster.access(), plan.access_of(name), engine)?;
-            Ok((Self::with(config, role, Settings::default(), None, clock)?, access))
+            let access =
+                access::set_up(&mut config, &cluster.access(), plan.access_of(name), engine)?;
+            Ok((
+                Self::with(config, role, Settings::default(), None, clock)?,
+                access,
+            ))
         };
         start().map_err(|error| no_proxy(name, &error))
     }
@@ -86,24 +97,67 @@ impl Wire {
     }
 
     /// Its history is written to the run's directory.
-    pub(super) fn of_app(config: ProxyConfig, settings: Settings, folder: &Path, clock: &Clock) -> Result<Self, EngineError> {
+    pub(super) fn of_app(
+        config: ProxyConfig,
+        settings: Settings,
+        folder: &Path,
+        clock: &Clock,
+    ) -> Result<Self, EngineError> {
         let name = config.group.clone();
-        Self::with(config, Role::App, settings, Some(&path_of(folder, &name)), clock).map_err(|error| no_proxy(&name, &error))
+        Self::with(
+            config,
+            Role::App,
+            settings,
+            Some(&path_of(folder, &name)),
+            clock,
+        )
+        .map_err(|error| no_proxy(&name, &error))
     }
 
-    fn with(config: ProxyConfig, role: Role, settings: Settings, history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
+    fn with(
+        config: ProxyConfig,
+        role: Role,
+        settings: Settings,
+        history: Option<&Path>,
+        clock: &Clock,
+    ) -> io::Result<Self> {
         let name = config.group.clone();
         let now = clock.now();
-        let config = ProxyConfig { seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)), ..config };
-        let mut settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), ..settings };
-        if let Some(namespace) = config.namespace.as_ref().filter(|namespace| !namespace.is_known_to_clients) {
+        let config = ProxyConfig {
+            seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)),
+            ..config
+        };
+        let mut settings = Settings {
+            name: name.clone(),
+            unix_us: clock.unix_us_of(now),
+            ..settings
+        };
+        if let Some(namespace) = config
+            .namespace
+            .as_ref()
+            .filter(|namespace| !namespace.is_known_to_clients)
+        {
             settings.namespace = Some(namespace.prefix.clone());
             settings.existing_topics = namespace.existing_topics.clone();
         }
-        let tracker = Arc::new(Mutex::new(Tracker::new(settings, role, now, history.is_some())));
-        let history = history.map(|path| HistoryWriter::start(path, Arc::clone(&tracker))).transpose()?;
+        let tracker = Arc::new(Mutex::new(Tracker::new(
+            settings,
+            role,
+            now,
+            history.is_some(),
+        )));
+        let history = history
+            .map(|path| HistoryWriter::start(path, Arc::clone(&tracker)))
+            .transpose()?;
         let proxy = Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?);
-        Ok(Self { name, proxy, tracker, history: Arc::new(Mutex::new(history)), printed: Arc::default(), clock: clock.clone() })
+        Ok(Self {
+            name,
+            proxy,
+            tracker,
+            history: Arc::new(Mutex::new(history)),
+            printed: Arc::default(),
+            clock: clock.clone(),
+        })
     }
 
     pub(super) fn apply(&self, input: Input) {
@@ -112,7 +166,9 @@ impl Wire {
 
     /// The bootstrap servers of one instance, or of all clients of a group.
     pub(super) fn bootstrap(&self, instance: Option<u32>) -> Result<Vec<HostPort>, EngineError> {
-        self.proxy.bootstrap(instance).map_err(|error| no_proxy(&self.name, &error))
+        self.proxy
+            .bootstrap(instance)
+            .map_err(|error| no_proxy(&self.name, &error))
     }
 
     pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
@@ -125,10 +181,16 @@ impl Wire {
     }
 
     pub(super) fn register(&self, control: &mut Control) {
-        control.proxies.insert(self.name.clone(), Arc::clone(&self.proxy));
+        control
+            .proxies
+            .insert(self.name.clone(), Arc::clone(&self.proxy));
     }
 }
 
 fn no_proxy(name: &str, error: &io::Error) -> EngineError {
-    EngineError::App { app: name.to_owned(), reason: format!("cannot start its proxy: {error}"), is_plan_fault: false }
+    EngineError::App {
+        app: name.to_owned(),
+        reason: format!("cannot start its proxy: {error}"),
+        is_plan_fault: false,
+    }
 }

@@ -2,7 +2,8 @@
 
 use crate::record::evidence::{Evidence, Observations, Source};
 
-/// Only this many warnings are counted in a second, and after them as many errors. Counts are then lower bounds.
+/// Only this many warnings are counted in a second, and after them as many errors. Counts are then
+/// lower bounds.
 const LINES_MAX: u32 = 1_000;
 
 #[derive(Debug, Default)]
@@ -22,6 +23,7 @@ impl Printed {
 
     pub(in crate::engine) fn take(&mut self, app: &str, second: i64) -> Option<Evidence> {
         self.counted = 0;
-        self.observations.take(Source::Client(app.to_owned()), second)
+        self.observations
+            .take(Source::Client(app.to_owned()), second)
     }
 }

@@ -12,26 +12,42 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 
 /// The rules of one application, for its proxy. The plan check has accepted their names.
 pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
-    let rule = |RuleSpec { fault: spec, after, .. }: &RuleSpec| {
+    let rule = |RuleSpec {
+                    fault: spec, after, ..
+                }: &RuleSpec| {
         let api = api_key(&spec.api);
         let code = || spec.error.as_deref().and_then(error_named);
         let fault = match spec.action {
-            RuleAction::Error => Fault::Error { api: api?, code: code()? },
-            RuleAction::ErrorAfter => Fault::ErrorAfter { api: api?, code: code()? },
+            RuleAction::Error => Fault::Error {
+                api: api?,
+                code: code()?,
+            },
+            RuleAction::ErrorAfter => Fault::ErrorAfter {
+                api: api?,
+                code: code()?,
+            },
             RuleAction::Reset => Fault::LoseRequest(Duration::ZERO),
             RuleAction::LoseRequest => Fault::LoseRequest(spec.delay().unwrap_or(SILENCE_MAX)),
             RuleAction::LoseResponse => Fault::LoseResponse(spec.delay().unwrap_or(SILENCE_MAX)),
-            RuleAction::Delay => Fault::Delay { api: api?, delay: spec.delay()? },
+            RuleAction::Delay => Fault::Delay {
+                api: api?,
+                delay: spec.delay()?,
+            },
             RuleAction::Hold => Fault::Hold(spec.delay()?),
             _ => Fault::Action,
         };
-        let after = specs.iter().position(|earlier| Some(&earlier.name) == after.as_ref());
+        let after = specs
+            .iter()
+            .position(|earlier| Some(&earlier.name) == after.as_ref());
         Some(Rule {
             fault,
             wait: spec.error_delay(),
             api,
             phase: spec.phase,
-            precondition: spec.error.as_deref().and_then(|error| broker_error(&spec.api, error)?.precondition),
+            precondition: spec
+                .error
+                .as_deref()
+                .and_then(|error| broker_error(&spec.api, error)?.precondition),
             duration: spec.duration(),
             after,
             after_for: spec.wait(),

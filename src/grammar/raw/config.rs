@@ -21,8 +21,14 @@ pub(crate) struct Property {
 impl Fields<'_> {
     /// The properties in source order; empty if the key is absent.
     pub(crate) fn config(&self, key: &str) -> Vec<Property> {
-        let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
-        let DeValue::Table(entries) = value.get_ref() else { return self.wrong_type(rule.name, &rule.kind, value).unwrap_or_default() };
+        let Some((rule, Some(value))) = self.lookup(key) else {
+            return Vec::new();
+        };
+        let DeValue::Table(entries) = value.get_ref() else {
+            return self
+                .wrong_type(rule.name, &rule.kind, value)
+                .unwrap_or_default();
+        };
         let mut properties = Vec::new();
         self.flatten("", entries, &mut properties);
         properties.order_by_key(|property| property.key_span.start);
@@ -43,17 +49,30 @@ impl Fields<'_> {
                     continue;
                 }
                 DeValue::Table(_) | DeValue::Array(_) | DeValue::Datetime(_) => {
-                    let message = format!("a property value must be a string, a number or a boolean, not {}", found(value));
-                    self.problems.push(Problem::error(value.span(), message).hint("write a list as a comma-separated string"));
+                    let message = format!(
+                        "a property value must be a string, a number or a boolean, not {}",
+                        found(value)
+                    );
+                    self.problems.push(
+                        Problem::error(value.span(), message)
+                            .hint("write a list as a comma-separated string"),
+                    );
                     continue;
                 }
             };
-            properties.push(Property { key, key_span: name.span(), value: text, value_span: value.span() });
+            properties.push(Property {
+                key,
+                key_span: name.span(),
+                value: text,
+                value_span: value.span(),
+            });
         }
     }
 }
 
-/// Converts an integer of any base to decimal. One that is too large for any property is left unchanged and rejected later.
+/// Converts an integer of any base to decimal. One that is too large for any property is left
+/// unchanged and rejected later.
 fn decimal(number: &DeInteger<'_>) -> String {
-    i128::from_str_radix(number.as_str(), number.radix()).map_or_else(|_| number.to_string(), |number| number.to_string())
+    i128::from_str_radix(number.as_str(), number.radix())
+        .map_or_else(|_| number.to_string(), |number| number.to_string())
 }

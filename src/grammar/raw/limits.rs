@@ -14,16 +14,38 @@ const NONE: &str = "none";
 impl Fields<'_> {
     /// A size within the grammar's bounds, or "none".
     pub(crate) fn size_or_none(&self, key: &str) -> Option<Ceiling> {
-        let Some((Key { kind: Kind::SizeOrNone { min, max }, .. }, Some(value))) = self.lookup(key) else { return None };
+        let Some((
+            Key {
+                kind: Kind::SizeOrNone { min, max },
+                ..
+            },
+            Some(value),
+        )) = self.lookup(key)
+        else {
+            return None;
+        };
         let text = self.text(key)?;
         if text.value == NONE {
             return Some(Ceiling::Usual);
         }
         match units::size(text.value) {
-            Ok(size) => self.bounded_size(key, At { value: size, span: value.span() }, *min, *max).map(Ceiling::AtMost),
+            Ok(size) => self
+                .bounded_size(
+                    key,
+                    At {
+                        value: size,
+                        span: value.span(),
+                    },
+                    *min,
+                    *max,
+                )
+                .map(Ceiling::AtMost),
             Err(error) => {
                 let message = format!("`{key}` = \"{}\": {error}", text.value);
-                self.problems.push(Problem::error(text.span, message).hint(format!("{}, or \"{NONE}\"", error.hint())));
+                self.problems.push(
+                    Problem::error(text.span, message)
+                        .hint(format!("{}, or \"{NONE}\"", error.hint())),
+                );
                 None
             }
         }
@@ -40,8 +62,12 @@ impl Fields<'_> {
             _ => return self.wrong_type(rule.name, &rule.kind, value),
         };
         // The cast saturates and turns NaN into 0; both results are out of bounds.
-        let thousandths = number.map(|cores| (cores * 1000.0).round() as u64).filter(|cores| CPU_THOUSANDTHS.contains(cores));
+        let thousandths = number
+            .map(|cores| (cores * 1000.0).round() as u64)
+            .filter(|cores| CPU_THOUSANDTHS.contains(cores));
         let [min, max] = CPU_CORES;
-        thousandths.map(Ceiling::AtMost).or_else(|| self.out_of_bounds(key, value.span(), &format!("between {min} and {max}")))
+        thousandths
+            .map(Ceiling::AtMost)
+            .or_else(|| self.out_of_bounds(key, value.span(), &format!("between {min} and {max}")))
     }
 }

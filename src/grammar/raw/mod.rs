@@ -1,7 +1,8 @@
-//! Reads a parsed TOML tree according to the grammar. Reports unknown, missing and mutually exclusive keys, wrong types and bad units.
+//! Reads a parsed TOML tree according to the grammar. Reports unknown, missing and mutually
+//! exclusive keys, wrong types and bad units.
 //!
-//! Serde is not used because it stops at the first error. `check` reads every section through [`Fields`] and validates the relations
-//! between values.
+//! Serde is not used because it stops at the first error. `check` reads every section through
+//! [`Fields`] and validates the relations between values.
 
 mod config;
 mod limits;
@@ -36,34 +37,55 @@ pub(crate) struct Fields<'p> {
     /// The header of a section, or the whole of an inline table.
     pub(crate) span: Range<usize>,
     pub(crate) problems: &'p Collector,
-    /// Keys that an unknown key is probably a misspelling of. They are not also reported as missing.
+    /// Keys that an unknown key is probably a misspelling of. They are not also reported as
+    /// missing.
     misspelt: Vec<&'static str>,
 }
 
 impl<'p> Fields<'p> {
     /// Wraps a table and reports its unknown, missing and mutually exclusive keys.
-    pub(crate) fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
-        let mut fields = Self { grammar, entries, span, problems, misspelt: Vec::new() };
+    pub(crate) fn new(
+        grammar: &'static Table,
+        entries: &'p DeTable<'p>,
+        span: Range<usize>,
+        problems: &'p Collector,
+    ) -> Self {
+        let mut fields = Self {
+            grammar,
+            entries,
+            span,
+            problems,
+            misspelt: Vec::new(),
+        };
         for (key, _) in entries.iter().take_while(|_| !problems.is_full()) {
             if grammar.key(key.get_ref()).is_none() {
                 fields.misspelt.extend(fields.intended_keys(key.get_ref()));
                 problems.push(fields.unknown_key(key.get_ref(), key.span()));
             }
         }
-        for key in grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)) {
+        for key in grammar
+            .keys
+            .iter()
+            .filter(|key| matches!(key.presence, Presence::Required))
+        {
             fields.require(key.name);
         }
         fields.report_choices();
         fields
     }
 
-    /// The keys that an unknown key may have meant: the most similar one, or else those of the table's only choice if it covers all
-    /// optional keys.
+    /// The keys that an unknown key may have meant: the most similar one, or else those of the
+    /// table's only choice if it covers all optional keys.
     fn intended_keys(&self, key: &str) -> Vec<&'static str> {
         if let Some(near) = nearest(key, &self.grammar.names()) {
             return vec![near];
         }
-        let mut open = self.grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Optional)).map(|key| key.name);
+        let mut open = self
+            .grammar
+            .keys
+            .iter()
+            .filter(|key| matches!(key.presence, Presence::Optional))
+            .map(|key| key.name);
         match self.grammar.choices {
             [choice] if open.all(|key| choice.keys.contains(&key)) => choice.keys.to_vec(),
             _ => Vec::new(),
@@ -72,7 +94,8 @@ impl<'p> Fields<'p> {
 
     fn unknown_key(&self, key: &str, span: Range<usize>) -> Problem {
         let name = self.grammar.name;
-        let problem = Problem::error(span, format!("{name} has no key `{key}`")).label("unknown key");
+        let problem =
+            Problem::error(span, format!("{name} has no key `{key}`")).label("unknown key");
         if self.grammar.keys.is_empty() {
             problem.hint("this table has no keys; write `{}`")
         } else {
@@ -83,23 +106,43 @@ impl<'p> Fields<'p> {
     pub(crate) fn require(&self, key: &'static str) {
         if !self.has(key) && !self.misspelt.contains(&key) {
             let message = format!("{} requires `{key}`", self.grammar.name);
-            self.problems.push(Problem::error(self.span.clone(), message).hint(self.example_hint(key)).absent());
+            self.problems.push(
+                Problem::error(self.span.clone(), message)
+                    .hint(self.example_hint(key))
+                    .absent(),
+            );
         }
     }
 
     fn report_choices(&self) {
         for choice in self.grammar.choices {
-            let mut present: Vec<&str> = choice.keys.iter().copied().filter(|key| self.has(key)).collect();
+            let mut present: Vec<&str> = choice
+                .keys
+                .iter()
+                .copied()
+                .filter(|key| self.has(key))
+                .collect();
             present.order_by_key(|key| self.key_span(key).start);
             if let [first, rest @ ..] = present.as_slice() {
                 for other in rest {
                     let message = format!("`{other}` and `{first}` are mutually exclusive");
-                    self.problems
-                        .push(Problem::error(self.key_span(other), message).hint(format!("remove one of them from {}", self.grammar.name)));
+                    self.problems.push(
+                        Problem::error(self.key_span(other), message)
+                            .hint(format!("remove one of them from {}", self.grammar.name)),
+                    );
                 }
-            } else if choice.required && !choice.keys.iter().any(|key| self.misspelt.contains(key)) {
-                let message = format!("{} requires one of {}", self.grammar.name, list(choice.keys));
-                self.problems.push(Problem::error(self.span.clone(), message).hint(self.example_hint(choice.keys[0])).absent());
+            } else if choice.required && !choice.keys.iter().any(|key| self.misspelt.contains(key))
+            {
+                let message = format!(
+                    "{} requires one of {}",
+                    self.grammar.name,
+                    list(choice.keys)
+                );
+                self.problems.push(
+                    Problem::error(self.span.clone(), message)
+                        .hint(self.example_hint(choice.keys[0]))
+                        .absent(),
+                );
             }
         }
     }
@@ -110,51 +153,80 @@ impl<'p> Fields<'p> {
     }
 
     pub(crate) fn is_list(&self, key: &str) -> bool {
-        self.entries.get(key).is_some_and(|value| value.get_ref().is_array())
+        self.entries
+            .get(key)
+            .is_some_and(|value| value.get_ref().is_array())
     }
 
     /// The span of the key's value, or of the table if the key is absent.
     pub(crate) fn span_of(&self, key: &str) -> Range<usize> {
-        self.entries.get(key).map_or_else(|| self.span.clone(), Spanned::span)
+        self.entries
+            .get(key)
+            .map_or_else(|| self.span.clone(), Spanned::span)
     }
 
     /// The span of the key, or of the table if the key is absent.
     pub(crate) fn key_span(&self, key: &str) -> Range<usize> {
-        self.entries.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
+        self.entries
+            .get_key_value(key)
+            .map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 
     /// Reports an error at the key's value.
     pub(crate) fn reject(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
-        self.problems.push(Problem::error(self.span_of(key), message).hint(hint));
+        self.problems
+            .push(Problem::error(self.span_of(key), message).hint(hint));
     }
 
     /// Reports an error at the key itself.
-    pub(crate) fn reject_key(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
-        self.problems.push(Problem::error(self.key_span(key), message).hint(hint));
+    pub(crate) fn reject_key(
+        &self,
+        key: &str,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) {
+        self.problems
+            .push(Problem::error(self.key_span(key), message).hint(hint));
     }
 
     /// The key's rule, and its value if present. Looking up a key that the grammar lacks is a bug.
     fn lookup(&self, key: &str) -> Option<(&'static Key, Option<&'p Value<'p>>)> {
         let rule = self.grammar.key(key);
-        debug_assert!(rule.is_some(), "the grammar of {} has no `{key}`", self.grammar.name);
-        Some((rule?, self.entries.get(key).filter(|_| !self.problems.is_full())))
+        debug_assert!(
+            rule.is_some(),
+            "the grammar of {} has no `{key}`",
+            self.grammar.name
+        );
+        Some((
+            rule?,
+            self.entries.get(key).filter(|_| !self.problems.is_full()),
+        ))
     }
 
     fn example_hint(&self, key: &str) -> String {
-        format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
+        format!(
+            "for example `{}`",
+            self.grammar.key(key).map_or("", |rule| rule.example)
+        )
     }
 
     /// Reports the value, and returns `None` in its place.
     fn wrong_type<T>(&self, key: &str, kind: &Kind, value: &Value<'p>) -> Option<T> {
         let found = found(value);
-        let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));
+        let problem = Problem::error(
+            value.span(),
+            format!("`{key}` must be {}, not {found}", kind.what()),
+        )
+        .label(format!("found {found}"));
         self.problems.push(problem.hint(self.example_hint(key)));
         None
     }
 
     /// The same for a value that is not within `bounds`, such as "at least 1".
     fn out_of_bounds<T>(&self, key: &str, span: Range<usize>, bounds: &str) -> Option<T> {
-        self.problems.push(Problem::error(span, format!("`{key}` must be {bounds}")).hint(self.example_hint(key)));
+        self.problems.push(
+            Problem::error(span, format!("`{key}` must be {bounds}")).hint(self.example_hint(key)),
+        );
         None
     }
 }

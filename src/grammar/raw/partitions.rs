@@ -19,7 +19,9 @@ impl Fields<'_> {
     /// A partition index, or `Some(None)` for all partitions.
     pub(crate) fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
-        let Some(value) = value else { return Some(None) };
+        let Some(value) = value else {
+            return Some(None);
+        };
         match value.get_ref() {
             DeValue::String(text) if text == "all" => Some(None),
             DeValue::Integer(_) => self.integer_at(key, &PARTITION, value).map(Some),
@@ -33,6 +35,14 @@ impl Fields<'_> {
         let items = self.items(rule, value)?;
         let is_each = items.iter().any(|item| item.get_ref().is_array());
         let row = |row| self.integers(rule, &ID, row);
-        if is_each { items.iter().map(row).collect::<Option<Vec<_>>>().map(OneOrEach::Each) } else { row(value).map(OneOrEach::One) }
+        if is_each {
+            items
+                .iter()
+                .map(row)
+                .collect::<Option<Vec<_>>>()
+                .map(OneOrEach::Each)
+        } else {
+            row(value).map(OneOrEach::One)
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads a table's values by their kind: text, numbers, units, lists and nested tables.
 //!
-//! Every method returns `None` for an absent or invalid value. An invalid value also records a problem.
+//! Every method returns `None` for an absent or invalid value. An invalid value also records a
+//! problem.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -12,7 +13,10 @@ use crate::grammar::problem::Problem;
 use crate::grammar::{Key, Kind, Presence, Table};
 use crate::model::units::{self, UnitError};
 
-pub(super) const ID: Kind = Kind::Integer { min: 0, max: u32::MAX as u64 };
+pub(super) const ID: Kind = Kind::Integer {
+    min: 0,
+    max: u32::MAX as u64,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum IdOrText<'p> {
@@ -32,7 +36,10 @@ impl<'p> Fields<'p> {
         let (rule, value) = self.lookup(key)?;
         match value {
             Some(value) => self.string(rule, value),
-            None => default_of(rule).map(|text| At { value: text, span: self.span.clone() }),
+            None => default_of(rule).map(|text| At {
+                value: text,
+                span: self.span.clone(),
+            }),
         }
     }
 
@@ -40,10 +47,14 @@ impl<'p> Fields<'p> {
     fn unit<T>(&self, key: &str, parse: fn(&str) -> Result<T, UnitError>) -> Option<At<T>> {
         let text = self.text(key)?;
         match parse(text.value) {
-            Ok(value) => Some(At { value, span: text.span }),
+            Ok(value) => Some(At {
+                value,
+                span: text.span,
+            }),
             Err(error) => {
                 let message = format!("`{key}` = \"{}\": {error}", text.value);
-                self.problems.push(Problem::error(text.span, message).hint(error.hint()));
+                self.problems
+                    .push(Problem::error(text.span, message).hint(error.hint()));
                 None
             }
         }
@@ -65,31 +76,64 @@ impl<'p> Fields<'p> {
 
     /// `Some(None)` for "none".
     pub(crate) fn byte_rate_or_none(&self, key: &str) -> Option<Option<u64>> {
-        if self.text(key)?.value == "none" { Some(None) } else { self.byte_rate(key).map(|rate| Some(rate.get())) }
+        if self.text(key)?.value == "none" {
+            Some(None)
+        } else {
+            self.byte_rate(key).map(|rate| Some(rate.get()))
+        }
     }
 
     /// A size within the grammar's bounds, or its default.
     pub(crate) fn size(&self, key: &str) -> Option<u64> {
         let size = self.unit(key, units::size)?;
-        let Some(Key { kind: Kind::Size { min, max }, .. }) = self.grammar.key(key) else { return Some(size.value) };
+        let Some(Key {
+            kind: Kind::Size { min, max },
+            ..
+        }) = self.grammar.key(key)
+        else {
+            return Some(size.value);
+        };
         self.bounded_size(key, size, *min, *max)
     }
 
-    pub(super) fn bounded_size(&self, key: &str, At { value, span }: At<u64>, min: u64, max: u64) -> Option<u64> {
+    pub(super) fn bounded_size(
+        &self,
+        key: &str,
+        At { value, span }: At<u64>,
+        min: u64,
+        max: u64,
+    ) -> Option<u64> {
         if (min..=max).contains(&value) {
             return Some(value);
         }
-        self.out_of_bounds(key, span, &format!("between \"{}\" and \"{}\"", units::show_size(min), units::show_size(max)))
+        self.out_of_bounds(
+            key,
+            span,
+            &format!(
+                "between \"{}\" and \"{}\"",
+                units::show_size(min),
+                units::show_size(max)
+            ),
+        )
     }
 
     /// One of the grammar's keywords, ignoring case, or the default.
     pub(crate) fn choice(&self, key: &str) -> Option<&'static str> {
         let At { value, span } = self.text(key)?;
-        let Some(Key { kind: Kind::Choice { words }, .. }) = self.grammar.key(key) else { return None };
+        let Some(Key {
+            kind: Kind::Choice { words },
+            ..
+        }) = self.grammar.key(key)
+        else {
+            return None;
+        };
         if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(value)) {
             return Some(word);
         }
-        self.problems.push(Problem::error(span, format!("`{key}` cannot be \"{value}\"")).did_you_mean(value, words.iter().copied()));
+        self.problems.push(
+            Problem::error(span, format!("`{key}` cannot be \"{value}\""))
+                .did_you_mean(value, words.iter().copied()),
+        );
         None
     }
 
@@ -109,7 +153,10 @@ impl<'p> Fields<'p> {
             DeValue::Integer(_) => IdOrText::Id(self.bounded_integer(key, &ID, value)?),
             _ => IdOrText::Text(self.string(rule, value)?.value),
         };
-        Some(At { value: found, span: value.span() })
+        Some(At {
+            value: found,
+            span: value.span(),
+        })
     }
 
     /// A list of ids; `None` for `"all"` or an absent key.
@@ -117,7 +164,12 @@ impl<'p> Fields<'p> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
-            DeValue::Array(items) => Some(items.iter().filter_map(|item| self.integer_at(key, &ID, item)).collect()),
+            DeValue::Array(items) => Some(
+                items
+                    .iter()
+                    .filter_map(|item| self.integer_at(key, &ID, item))
+                    .collect(),
+            ),
             DeValue::String(text) if text == "all" => None,
             _ => self.wrong_type(rule.name, &rule.kind, value),
         }
@@ -133,16 +185,28 @@ impl<'p> Fields<'p> {
 
     pub(crate) fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
         let (rule, value) = self.lookup(key)?;
-        let Kind::List(kind) = &rule.kind else { return None };
+        let Kind::List(kind) = &rule.kind else {
+            return None;
+        };
         let items = self.items(rule, value?)?;
-        Some(items.iter().filter_map(|item| self.string_of(rule.name, kind, item)).collect())
+        Some(
+            items
+                .iter()
+                .filter_map(|item| self.string_of(rule.name, kind, item))
+                .collect(),
+        )
     }
 
     pub(crate) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
-            DeValue::Array(items) => Some(TextsOrText::Texts(items.iter().filter_map(|item| self.string(rule, item)).collect())),
+            DeValue::Array(items) => Some(TextsOrText::Texts(
+                items
+                    .iter()
+                    .filter_map(|item| self.string(rule, item))
+                    .collect(),
+            )),
             _ => self.string(rule, value).map(TextsOrText::Text),
         }
     }
@@ -150,32 +214,65 @@ impl<'p> Fields<'p> {
     /// A list of lists of integers, with the span of each inner list.
     pub(crate) fn integer_lists(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
-        let Kind::List(Kind::List(number)) = &rule.kind else { return None };
-        self.items(rule, value?)?.iter().map(|row| self.integers(rule, number, row)).collect()
+        let Kind::List(Kind::List(number)) = &rule.kind else {
+            return None;
+        };
+        self.items(rule, value?)?
+            .iter()
+            .map(|row| self.integers(rule, number, row))
+            .collect()
     }
 
     /// A list whose items must all be integers of this kind.
-    pub(super) fn integers(&self, rule: &Key, kind: &Kind, list: &'p Value<'p>) -> Option<At<Vec<At<u64>>>> {
-        let numbers = self.items(rule, list)?.iter().map(|item| self.integer_at(rule.name, kind, item));
-        Some(At { value: numbers.collect::<Option<_>>()?, span: list.span() })
+    pub(super) fn integers(
+        &self,
+        rule: &Key,
+        kind: &Kind,
+        list: &'p Value<'p>,
+    ) -> Option<At<Vec<At<u64>>>> {
+        let numbers = self
+            .items(rule, list)?
+            .iter()
+            .map(|item| self.integer_at(rule.name, kind, item));
+        Some(At {
+            value: numbers.collect::<Option<_>>()?,
+            span: list.span(),
+        })
     }
 
-    pub(super) fn integer_at(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<At<u64>> {
-        Some(At { value: self.bounded_integer(key, kind, value)?, span: value.span() })
+    pub(super) fn integer_at(
+        &self,
+        key: &str,
+        kind: &Kind,
+        value: &'p Value<'p>,
+    ) -> Option<At<u64>> {
+        Some(At {
+            value: self.bounded_integer(key, kind, value)?,
+            span: value.span(),
+        })
     }
 
     pub(crate) fn table(&self, key: &str) -> Option<Self> {
         let (rule, value) = self.lookup(key)?;
-        let Kind::Table(grammar) = rule.kind else { return None };
+        let Kind::Table(grammar) = rule.kind else {
+            return None;
+        };
         self.table_of(rule, grammar, value?)
     }
 
     /// A list of nested tables. Items that are not tables are reported and skipped.
     pub(crate) fn tables(&self, key: &str) -> Vec<Self> {
-        let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
-        let Kind::Tables(grammar) = rule.kind else { return Vec::new() };
+        let Some((rule, Some(value))) = self.lookup(key) else {
+            return Vec::new();
+        };
+        let Kind::Tables(grammar) = rule.kind else {
+            return Vec::new();
+        };
         match value.get_ref() {
-            DeValue::Array(items) => items.iter().filter_map(|item| self.table_of(rule, grammar, item)).collect(),
+            DeValue::Array(items) => items
+                .iter()
+                .filter_map(|item| self.table_of(rule, grammar, item))
+                .collect(),
             _ => {
                 let message = format!("`{key}` must be {}, not {}", rule.kind.what(), found(value));
                 let hint = if rule.example.starts_with("[[") {
@@ -183,7 +280,8 @@ impl<'p> Fields<'p> {
                 } else {
                     self.example_hint(key)
                 };
-                self.problems.push(Problem::error(value.span(), message).hint(hint));
+                self.problems
+                    .push(Problem::error(value.span(), message).hint(hint));
                 Vec::new()
             }
         }
@@ -192,17 +290,28 @@ impl<'p> Fields<'p> {
     /// A number from 0 to 1.
     pub(crate) fn ratio(&self, key: &str) -> Option<f64> {
         let value = self.lookup(key)?.1?;
-        let number = value.get_ref().as_float().map(ToString::to_string).or_else(|| value.get_ref().as_integer().map(ToString::to_string));
-        let ratio = number.and_then(|number| number.parse().ok()).filter(|ratio| (0.0..=1.0).contains(ratio));
+        let number = value
+            .get_ref()
+            .as_float()
+            .map(ToString::to_string)
+            .or_else(|| value.get_ref().as_integer().map(ToString::to_string));
+        let ratio = number
+            .and_then(|number| number.parse().ok())
+            .filter(|ratio| (0.0..=1.0).contains(ratio));
         ratio.or_else(|| self.out_of_bounds(key, value.span(), "a number from 0 to 1"))
     }
 
     fn table_of(&self, rule: &Key, grammar: &'static Table, value: &'p Value<'p>) -> Option<Self> {
         match value.get_ref() {
-            DeValue::Table(entries) => Some(Self::new(grammar, entries, value.span(), self.problems)),
+            DeValue::Table(entries) => {
+                Some(Self::new(grammar, entries, value.span(), self.problems))
+            }
             _ => {
                 let message = format!("`{}` must be a table, not {}", rule.name, found(value));
-                self.problems.push(Problem::error(value.span(), message).hint(format!("for example `{}`", rule.example)));
+                self.problems.push(
+                    Problem::error(value.span(), message)
+                        .hint(format!("for example `{}`", rule.example)),
+                );
                 None
             }
         }
@@ -214,18 +323,39 @@ impl<'p> Fields<'p> {
 
     fn string_of(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<At<&'p str>> {
         match value.get_ref() {
-            DeValue::String(text) => Some(At { value: text.as_ref(), span: value.span() }),
+            DeValue::String(text) => Some(At {
+                value: text.as_ref(),
+                span: value.span(),
+            }),
             _ => self.wrong_type(key, kind, value),
         }
     }
 
-    pub(crate) fn bounded_integer(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
-        let DeValue::Integer(number) = value.get_ref() else { return self.wrong_type(key, kind, value) };
-        let Kind::Integer { min, max } = kind else { return None };
-        let read = i128::from_str_radix(number.as_str(), number.radix()).ok().and_then(|number| u64::try_from(number).ok());
+    pub(crate) fn bounded_integer(
+        &self,
+        key: &str,
+        kind: &Kind,
+        value: &'p Value<'p>,
+    ) -> Option<u64> {
+        let DeValue::Integer(number) = value.get_ref() else {
+            return self.wrong_type(key, kind, value);
+        };
+        let Kind::Integer { min, max } = kind else {
+            return None;
+        };
+        let read = i128::from_str_radix(number.as_str(), number.radix())
+            .ok()
+            .and_then(|number| u64::try_from(number).ok());
         let is_open = *max == i64::MAX as u64 || *max == u64::from(u32::MAX);
-        let bounds = || if is_open { format!("at least {min}") } else { format!("between {min} and {max}") };
-        read.filter(|number| (*min..=*max).contains(number)).or_else(|| self.out_of_bounds(key, value.span(), &bounds()))
+        let bounds = || {
+            if is_open {
+                format!("at least {min}")
+            } else {
+                format!("between {min} and {max}")
+            }
+        };
+        read.filter(|number| (*min..=*max).contains(number))
+            .or_else(|| self.out_of_bounds(key, value.span(), &bounds()))
     }
 }
 

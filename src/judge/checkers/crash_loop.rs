@@ -30,18 +30,31 @@ impl Restarts {
     /// Until then, the last process has not outlived the one before it.
     fn may_crash_until(&self, now: Moment, ending: Ending) -> Option<Moment> {
         let last = *self.0.back()?;
-        let previous = self.0.iter().rev().nth(1).map_or(last, |previous| ending.steps_ended.max(*previous));
-        Some(last + last.since(previous).mul_f64(LIFETIME_FACTOR) + START_TIME).filter(|until| now < *until)
+        let previous = self
+            .0
+            .iter()
+            .rev()
+            .nth(1)
+            .map_or(last, |previous| ending.steps_ended.max(*previous));
+        Some(last + last.since(previous).mul_f64(LIFETIME_FACTOR) + START_TIME)
+            .filter(|until| now < *until)
     }
 
     fn is_loop(&self, now: Moment, ending: Ending) -> bool {
-        self.0.len() == EXITS_MIN && self.0[0] > ending.steps_ended && self.may_crash_until(now, ending).is_some()
+        self.0.len() == EXITS_MIN
+            && self.0[0] > ending.steps_ended
+            && self.may_crash_until(now, ending).is_some()
     }
 
     /// The run goes on until a process stays up, or the exits have outlasted a failover.
     pub(super) fn awaited_until(&self, now: Moment, ending: Ending) -> Option<Moment> {
-        let is_certain = self.is_loop(now, ending) && self.0.back() > Some(&(ending.steps_ended + FAULT_OVER_AFTER));
-        if is_certain { None } else { self.may_crash_until(now, ending) }
+        let is_certain = self.is_loop(now, ending)
+            && self.0.back() > Some(&(ending.steps_ended + FAULT_OVER_AFTER));
+        if is_certain {
+            None
+        } else {
+            self.may_crash_until(now, ending)
+        }
     }
 }
 

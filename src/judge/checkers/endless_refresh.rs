@@ -14,7 +14,8 @@ const WINDOW: Duration = Duration::from_secs(10);
 const WITHOUT_ERRORS: Duration = FAILOVER_TIME;
 /// A rate is raised at this multiple of the baseline's, which is measured over only a few seconds.
 const RATE_FACTOR: u64 = 5;
-/// Requests in fewer seconds of the window are a burst, or the periodic refreshes of several clients.
+/// Requests in fewer seconds of the window are a burst, or the periodic refreshes of several
+/// clients.
 const ACTIVE_SECONDS: usize = 8;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
@@ -23,17 +24,33 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let end = end.div_euclid(SECOND_US) * SECOND_US;
     let baseline = instance.within(0, start);
     let last = instance.within(end - last_seconds * SECOND_US, end);
-    let requests = |seconds: &[&AppSecond]| seconds.iter().map(|second| second.counts.metadata_requests).sum::<u64>();
+    let requests = |seconds: &[&AppSecond]| {
+        seconds
+            .iter()
+            .map(|second| second.counts.metadata_requests)
+            .sum::<u64>()
+    };
     let quiet_from_us = end - WITHOUT_ERRORS.as_secs().cast_signed() * SECOND_US;
-    let is_quiet = !instance.within(quiet_from_us, end).iter().any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
-        && instance.stalls().all(|stall| stall.segment.until_us < quiet_from_us);
-    let is_steady = last.iter().filter(|one| one.counts.metadata_requests > 0).count() >= ACTIVE_SECONDS;
-    let is_raised = requests(last) * baseline.len() as u64 > RATE_FACTOR * requests(baseline) * last_seconds.unsigned_abs();
+    let is_quiet = !instance
+        .within(quiet_from_us, end)
+        .iter()
+        .any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
+        && instance
+            .stalls()
+            .all(|stall| stall.segment.until_us < quiet_from_us);
+    let is_steady = last
+        .iter()
+        .filter(|one| one.counts.metadata_requests > 0)
+        .count()
+        >= ACTIVE_SECONDS;
+    let is_raised = requests(last) * baseline.len() as u64
+        > RATE_FACTOR * requests(baseline) * last_seconds.unsigned_abs();
     if !is_quiet || !is_steady || !is_raised {
         return None;
     }
     let text = format!(
-        "{} sent {} Metadata requests in the last {last_seconds} s of the run, long after its last error, and {} in the {} s of the baseline.",
+        "{} sent {} Metadata requests in the last {last_seconds} s of the run, long after its \
+         last error, and {} in the {} s of the baseline.",
         instance.name,
         requests(last),
         requests(baseline),

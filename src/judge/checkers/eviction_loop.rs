@@ -1,4 +1,5 @@
-//! A member commits between the times that it loses its place in the group, unless a fault explains them.
+//! A member commits between the times that it loses its place in the group, unless a fault explains
+//! them.
 
 use super::Instance;
 use crate::clock::SECOND_US;
@@ -11,28 +12,42 @@ const SAME_EVICTION_SECONDS: i64 = 2;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let is_evicted = |one: &AppSecond| {
-        let is_rejected = |key: &String| key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH");
+        let is_rejected = |key: &String| {
+            key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH")
+        };
         one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
     };
     let is_explained = |one: &&AppSecond| {
         let changes_us = &instance.evidence.processes.changes_us;
-        let has_fault = instance.evidence.steps_us.iter().chain(changes_us).any(|at_us| at_us.div_euclid(SECOND_US) == one.second);
-        has_fault || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+        let has_fault = instance
+            .evidence
+            .steps_us
+            .iter()
+            .chain(changes_us)
+            .any(|at_us| at_us.div_euclid(SECOND_US) == one.second);
+        has_fault
+            || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
     };
     instance.seconds.split(is_explained).find_map(|period| {
         // Until it joins again, every rejected request repeats one eviction.
-        let joins = |one: &&AppSecond| one.counts.requests.keys().any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"));
+        let joins = |one: &&AppSecond| {
+            one.counts
+                .requests
+                .keys()
+                .any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"))
+        };
         let memberships = period.chunk_by(|_, next| !joins(next));
-        let mut evictions: Vec<i64> =
-            memberships.filter_map(|seconds| Some(seconds.iter().find(|second| is_evicted(second))?.second)).collect();
+        let mut evictions: Vec<i64> = memberships
+            .filter_map(|seconds| Some(seconds.iter().find(|second| is_evicted(second))?.second))
+            .collect();
         evictions.dedup_by(|next, first| *next - *first < SAME_EVICTION_SECONDS);
         if evictions.len() < EVICTIONS_MIN {
             return None;
         }
         let (first, last) = evictions.first().zip(evictions.last())?;
         let text = format!(
-            "{} lost its place in the group {} times between {first} s and {last} s without a commit; a batch may take longer than its \
-             poll interval or session.",
+            "{} lost its place in the group {} times between {first} s and {last} s without a \
+             commit; a batch may take longer than its poll interval or session.",
             instance.name,
             evictions.len()
         );

@@ -1,4 +1,5 @@
-//! A member stops fetching a partition with its last commit of a rebalance. Otherwise the next owner repeats those records.
+//! A member stops fetching a partition with its last commit of a rebalance. Otherwise the next
+//! owner repeats those records.
 
 use std::collections::BTreeMap;
 
@@ -25,12 +26,23 @@ pub(in crate::judge) struct Refetches {
 }
 
 impl Refetches {
-    pub(in crate::judge) fn request(&mut self, instance: u32, call: &Call, is_rebalancing: bool) -> Option<AppEvent> {
+    pub(in crate::judge) fn request(
+        &mut self,
+        instance: u32,
+        call: &Call,
+        is_rebalancing: bool,
+    ) -> Option<AppEvent> {
         match &call.body {
             Body::Commit(commit) if commit.transaction.is_none() => {
                 for (partition, committed) in commit.offsets.iter().cloned() {
                     self.partitions.remove(&partition);
-                    let tracked = RebalanceCommit { instance, committed, is_accepted: false, position: committed, advances: 0 };
+                    let tracked = RebalanceCommit {
+                        instance,
+                        committed,
+                        is_accepted: false,
+                        position: committed,
+                        advances: 0,
+                    };
                     if is_rebalancing {
                         self.partitions.insert(partition, tracked);
                     }
@@ -38,17 +50,28 @@ impl Refetches {
                 None
             }
             Body::Fetch(fetch) => {
-                let offsets = fetch.offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?)));
-                offsets.fold(None, |found, (partition, offset)| found.or(self.fetched(instance, is_rebalancing, partition, offset)))
+                let offsets = fetch
+                    .offsets
+                    .iter()
+                    .filter_map(|(partition, offset)| Some((partition, (*offset)?)));
+                offsets.fold(None, |found, (partition, offset)| {
+                    found.or(self.fetched(instance, is_rebalancing, partition, offset))
+                })
             }
             _ => None,
         }
     }
 
     pub(in crate::judge) fn response(&mut self, call: &Call, is_success: bool) {
-        let Body::Commit(commit) = &call.body else { return };
+        let Body::Commit(commit) = &call.body else {
+            return;
+        };
         for (partition, offset) in &commit.offsets {
-            if let Some(tracked) = self.partitions.get_mut(partition).filter(|tracked| tracked.committed == *offset) {
+            if let Some(tracked) = self
+                .partitions
+                .get_mut(partition)
+                .filter(|tracked| tracked.committed == *offset)
+            {
                 tracked.is_accepted = is_success;
             }
         }
@@ -59,24 +82,49 @@ impl Refetches {
         self.partitions.clear();
     }
 
-    fn fetched(&mut self, by: u32, is_rebalancing: bool, partition: &TopicPartition, offset: i64) -> Option<AppEvent> {
+    fn fetched(
+        &mut self,
+        by: u32,
+        is_rebalancing: bool,
+        partition: &TopicPartition,
+        offset: i64,
+    ) -> Option<AppEvent> {
         let tracked = self.partitions.get_mut(partition)?;
         if by == tracked.instance && offset >= tracked.position && is_rebalancing {
             tracked.advances += usize::from(offset > tracked.position);
             tracked.position = offset;
             return None;
         }
-        let RebalanceCommit { instance, committed, is_accepted, position, advances } = self.partitions.remove(partition)?;
+        let RebalanceCommit {
+            instance,
+            committed,
+            is_accepted,
+            position,
+            advances,
+        } = self.partitions.remove(partition)?;
         let is_repeated = is_accepted && advances >= FETCHES_MIN && offset == committed;
-        is_repeated.then(|| AppEvent::Refetched { instance, partition: partition.clone(), from: committed, to: position })
+        is_repeated.then(|| AppEvent::Refetched {
+            instance,
+            partition: partition.clone(),
+            from: committed,
+            to: position,
+        })
     }
 }
 
 pub(super) fn evidence(app: &str, second: i64, event: &AppEvent) -> Option<String> {
-    let AppEvent::Refetched { instance, partition, from, to } = event else { return None };
+    let AppEvent::Refetched {
+        instance,
+        partition,
+        from,
+        to,
+    } = event
+    else {
+        return None;
+    };
     Some(format!(
-        "`{app}/{instance}` kept fetching {partition} after its last commit of a rebalance, so offsets {from} to {} were \
-         delivered again at {second} s.",
+        "`{app}/{instance}` kept fetching {partition} after its last commit of a rebalance, so \
+         offsets {from} to {} were delivered again at {second} s.",
         to - 1
     ))
 }

@@ -1,4 +1,5 @@
-//! After the faults, a process holds no more files, connections, threads and memory than its work needs.
+//! After the faults, a process holds no more files, connections, threads and memory than its work
+//! needs.
 //!
 //! A pool keeps its threads and a cache its memory, so those count only while they keep growing.
 
@@ -30,14 +31,39 @@ struct Resource {
 
 fn resources() -> [Resource; 4] {
     [
-        Resource { name: "open files", of: |one| one.used.open_files, growth_min: LEAK_COUNT_MIN, may_be_pooled: false, show: grouped },
-        Resource { name: "connections", of: |one| one.connections, growth_min: LEAK_COUNT_MIN, may_be_pooled: false, show: grouped },
-        Resource { name: "threads", of: |one| Some(one.used.threads), growth_min: LEAK_COUNT_MIN, may_be_pooled: true, show: grouped },
-        Resource { name: "of memory", of: |one| Some(one.used.rss_bytes), growth_min: LEAK_BYTES_MIN, may_be_pooled: true, show: bytes },
+        Resource {
+            name: "open files",
+            of: |one| one.used.open_files,
+            growth_min: LEAK_COUNT_MIN,
+            may_be_pooled: false,
+            show: grouped,
+        },
+        Resource {
+            name: "connections",
+            of: |one| one.connections,
+            growth_min: LEAK_COUNT_MIN,
+            may_be_pooled: false,
+            show: grouped,
+        },
+        Resource {
+            name: "threads",
+            of: |one| Some(one.used.threads),
+            growth_min: LEAK_COUNT_MIN,
+            may_be_pooled: true,
+            show: grouped,
+        },
+        Resource {
+            name: "of memory",
+            of: |one| Some(one.used.rss_bytes),
+            growth_min: LEAK_BYTES_MIN,
+            may_be_pooled: true,
+            show: bytes,
+        },
     ]
 }
 
-/// The most before the faults and the least at the end, and whether that is a leak. `None` unless it has grown that much.
+/// The most before the faults and the least at the end, and whether that is a leak. `None` unless
+/// it has grown that much.
 fn growth(resource: &Resource, before: &[Sample], after: &[Sample]) -> Option<(u64, u64, bool)> {
     let least = |samples: &[Sample]| samples.iter().map(resource.of).min().flatten();
     let from = before.iter().filter_map(resource.of).max()?;
@@ -45,22 +71,43 @@ fn growth(resource: &Resource, before: &[Sample], after: &[Sample]) -> Option<(u
     if to < LEAK_FACTOR * from || to - from < resource.growth_min {
         return None;
     }
-    let latest_first: Vec<u64> = after.rchunks_exact((after.len() / PERIODS).max(1)).filter_map(least).collect();
+    let latest_first: Vec<u64> = after
+        .rchunks_exact((after.len() / PERIODS).max(1))
+        .filter_map(least)
+        .collect();
     // A cache that has filled within the last period does not grow at the very end.
     let grows_at_end = after.last().and_then(resource.of) > Some(to);
-    let keeps_growing =
-        latest_first.windows(2).all(|pair| pair[0].saturating_sub(pair[1]) as f64 >= GROWTH_PER_PERIOD * (to - from) as f64);
-    Some((from, to, (keeps_growing && grows_at_end) || !resource.may_be_pooled))
+    let keeps_growing = latest_first.windows(2).all(|pair| {
+        pair[0].saturating_sub(pair[1]) as f64 >= GROWTH_PER_PERIOD * (to - from) as f64
+    });
+    Some((
+        from,
+        to,
+        (keeps_growing && grows_at_end) || !resource.may_be_pooled,
+    ))
 }
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let (before, after) = instance.evidence.processes.around_faults(instance.index, instance.evidence.faults.as_ref()?)?;
+    let (before, after) = instance
+        .evidence
+        .processes
+        .around_faults(instance.index, instance.evidence.faults.as_ref()?)?;
     let resources = resources();
-    let grown: Vec<_> = resources.iter().filter_map(|resource| Some((resource, growth(resource, before, after)?))).collect();
+    let grown: Vec<_> = resources
+        .iter()
+        .filter_map(|resource| Some((resource, growth(resource, before, after)?)))
+        .collect();
     grown.iter().find(|(_, (.., is_leak))| *is_leak)?;
     let amount = |(Resource { name, show, .. }, (from, to, _)): &(&Resource, (u64, u64, bool))| {
         format!("{} {name} ({} before)", show(*to), show(*from))
     };
     let amounts: Vec<String> = grown.iter().map(amount).collect();
-    Some((after.first()?.at_us / SECOND_US, format!("{} leaks: after the faults it still held {}.", instance.name, amounts.join(", "))))
+    Some((
+        after.first()?.at_us / SECOND_US,
+        format!(
+            "{} leaks: after the faults it still held {}.",
+            instance.name,
+            amounts.join(", ")
+        ),
+    ))
 }

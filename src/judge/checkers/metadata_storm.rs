@@ -8,7 +8,11 @@ const REQUESTS_PER_SECOND: u64 = 50;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let peak = instance.flood(REQUESTS_PER_SECOND, |one| one.counts.metadata_requests)?;
-    let text =
-        format!("{} sent {} Metadata requests in one second, at {} s.", instance.name, grouped(peak.counts.metadata_requests), peak.second);
+    let text = format!(
+        "{} sent {} Metadata requests in one second, at {} s.",
+        instance.name,
+        grouped(peak.counts.metadata_requests),
+        peak.second
+    );
     Some((peak.second, text))
 }

@@ -1,4 +1,5 @@
-//! The properties that a correct application has. Each file checks one, and has the thresholds that only it uses.
+//! The properties that a correct application has. Each file checks one, and has the thresholds that
+//! only it uses.
 
 pub(super) mod commit_rewind;
 mod cpu_per_record;
@@ -44,10 +45,11 @@ enum Checker {
     UnseenRecovery(fn(&BugEvidence<'_>) -> Option<String>),
     /// Warns of an application's processes, given the time of the faults.
     Warning(fn(&str, &ProcessFacts, &Range<i64>) -> Option<String>),
-    /// Finds a bug in an instance's counts. Returns the second of its first violation, and the evidence.
+    /// Finds a bug in an instance's counts. Returns the second of its first violation, and the
+    /// evidence.
     Counts(BugKind, fn(&Instance<'_>) -> Option<(i64, String)>),
-    /// The tracker passes it single requests, and it emits an event that proves the bug. The function words that event of an
-    /// application in a second.
+    /// The tracker passes it single requests, and it emits an event that proves the bug. The
+    /// function words that event of an application in a second.
     Requests(BugKind, fn(&str, i64, &AppEvent) -> Option<String>),
 }
 
@@ -100,7 +102,8 @@ pub(crate) struct StallSegment {
 
 pub(crate) struct BugEvidence<'a> {
     pub(crate) app: &'a str,
-    /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in one process.
+    /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in
+    /// one process.
     pub(crate) clients: u64,
     pub(crate) seconds: &'a [AppSecond],
     pub(crate) misrouted: &'a [Misrouted],
@@ -117,30 +120,74 @@ pub(crate) struct BugEvidence<'a> {
 pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
-    let by_instance = by_instance(evidence.seconds.iter().filter(|second| Some(second.second) != first));
-    let instance = |(index, seconds)| Instance { evidence, index, name: format!("`{}/{index}`", evidence.app), seconds };
-    let all: Vec<Instance<'_>> = by_instance.iter().map(|(index, seconds)| (*index, seconds.as_slice())).map(instance).collect();
+    let by_instance = by_instance(
+        evidence
+            .seconds
+            .iter()
+            .filter(|second| Some(second.second) != first),
+    );
+    let instance = |(index, seconds)| Instance {
+        evidence,
+        index,
+        name: format!("`{}/{index}`", evidence.app),
+        seconds,
+    };
+    let all: Vec<Instance<'_>> = by_instance
+        .iter()
+        .map(|(index, seconds)| (*index, seconds.as_slice()))
+        .map(instance)
+        .collect();
     let first_finding = |checker: &Checker| {
-        let Checker::Counts(kind, check) = checker else { return None };
-        all.iter().find_map(check).map(|(second, evidence)| Bug { bug: *kind, at_ms: second * 1_000, evidence })
+        let Checker::Counts(kind, check) = checker else {
+            return None;
+        };
+        all.iter().find_map(check).map(|(second, evidence)| Bug {
+            bug: *kind,
+            at_ms: second * 1_000,
+            evidence,
+        })
     };
     CHECKERS.iter().filter_map(first_finding).collect()
 }
 
 pub(crate) fn unseen_recoveries(evidence: &BugEvidence<'_>) -> Vec<String> {
-    CHECKERS.iter().filter_map(|checker| if let Checker::UnseenRecovery(check) = checker { check(evidence) } else { None }).collect()
+    CHECKERS
+        .iter()
+        .filter_map(|checker| {
+            if let Checker::UnseenRecovery(check) = checker {
+                check(evidence)
+            } else {
+                None
+            }
+        })
+        .collect()
 }
 
 pub(crate) fn warnings(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Vec<String> {
-    CHECKERS.iter().filter_map(|checker| if let Checker::Warning(check) = checker { check(app, processes, faults) } else { None }).collect()
+    CHECKERS
+        .iter()
+        .filter_map(|checker| {
+            if let Checker::Warning(check) = checker {
+                check(app, processes, faults)
+            } else {
+                None
+            }
+        })
+        .collect()
 }
 
 /// The bug that one event proves.
 pub(crate) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
     let second = at_us / SECOND_US;
     CHECKERS.iter().find_map(|checker| {
-        let Checker::Requests(kind, evidence) = checker else { return None };
-        Some(Bug { bug: *kind, at_ms: second * 1_000, evidence: evidence(app, second, event)? })
+        let Checker::Requests(kind, evidence) = checker else {
+            return None;
+        };
+        Some(Bug {
+            bug: *kind,
+            at_ms: second * 1_000,
+            evidence: evidence(app, second, event)?,
+        })
     })
 }
 
@@ -161,29 +208,50 @@ struct Instance<'a> {
 }
 
 fn has_errors(second: &AppSecond) -> bool {
-    !second.counts.errors.is_empty() || second.counts.lost_connections + second.counts.injected_faults > 0
+    !second.counts.errors.is_empty()
+        || second.counts.lost_connections + second.counts.injected_faults > 0
 }
 
 impl<'a> Instance<'a> {
     /// The whole seconds between two times.
     fn within(&self, from_us: i64, until_us: i64) -> &'a [&'a AppSecond] {
-        let start = self.seconds.partition_point(|second| second.second * SECOND_US < from_us);
-        &self.seconds[start..self.seconds.partition_point(|second| (second.second + 1) * SECOND_US <= until_us).max(start)]
+        let start = self
+            .seconds
+            .partition_point(|second| second.second * SECOND_US < from_us);
+        &self.seconds[start
+            ..self
+                .seconds
+                .partition_point(|second| (second.second + 1) * SECOND_US <= until_us)
+                .max(start)]
     }
 
     fn stalls(&self) -> impl Iterator<Item = &'a StallSegment> {
-        self.evidence.stalls.iter().filter(|stall| stall.instance.is_none_or(|instance| instance == self.index))
+        self.evidence
+            .stalls
+            .iter()
+            .filter(|stall| stall.instance.is_none_or(|instance| instance == self.index))
     }
 
     /// The longest run of seconds of a stall in which a condition holds.
-    fn longest(&self, stall: &Range<i64>, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
-        self.within(stall.start, stall.end).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
+    fn longest(
+        &self,
+        stall: &Range<i64>,
+        holds: impl Fn(&AppSecond) -> bool,
+    ) -> &'a [&'a AppSecond] {
+        self.within(stall.start, stall.end)
+            .split(|one| !holds(one))
+            .max_by_key(|run| run.len())
+            .unwrap_or_default()
     }
 
-    /// The peak second of a flood. A single second does not count: a client sends its queued requests when it reconnects.
+    /// The peak second of a flood. A single second does not count: a client sends its queued
+    /// requests when it reconnects.
     fn flood(&self, per_client: u64, count: fn(&AppSecond) -> u64) -> Option<&'a AppSecond> {
         let limit = per_client * self.evidence.clients;
-        let lasting = self.seconds.split(|second| count(second) < limit).filter(|run| run.len() > 1);
+        let lasting = self
+            .seconds
+            .split(|second| count(second) < limit)
+            .filter(|run| run.len() > 1);
         lasting.flatten().copied().max_by_key(|one| count(one))
     }
 }

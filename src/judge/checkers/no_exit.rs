@@ -5,7 +5,12 @@ use crate::clock::SECOND_US;
 use crate::digits::seconds;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let kill = instance.evidence.processes.kills.iter().find(|kill| kill.instance == instance.index && !kill.is_at_end)?;
+    let kill = instance
+        .evidence
+        .processes
+        .kills
+        .iter()
+        .find(|kill| kill.instance == instance.index && !kill.is_at_end)?;
     let stopped_us = kill.at_us - kill.grace_us;
     let text = format!(
         "{} got its stop signal at {} s, did not exit within {} s, and was killed.",

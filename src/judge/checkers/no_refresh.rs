@@ -1,6 +1,8 @@
-//! After an error or a lost connection, a client requests metadata while its partition has a new leader.
+//! After an error or a lost connection, a client requests metadata while its partition has a new
+//! leader.
 //!
-//! Silence alone is no bug: the client may be in a long backoff, or dial an address that refuses connections.
+//! Silence alone is no bug: the client may be in a long backoff, or dial an address that refuses
+//! connections.
 
 use std::time::Duration;
 
@@ -12,29 +14,49 @@ use crate::judge::segment::Why;
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    instance.stalls().filter(|stall| stall.segment.reason.why == Why::NotRefreshed).find_map(|stall| {
-        let silent = instance
-            .longest(&(stall.segment.from_us..stall.segment.until_us), |one| one.counts.metadata_requests == 0 && one.established > 0);
-        if silent.len() < SILENT_FOR.as_secs() as usize {
-            return None;
-        }
-        let second = silent.first()?.second;
-        // A client that saw no error since the second of its last request had no reason to refresh.
-        let before = instance.within(stall.began_us.div_euclid(SECOND_US) * SECOND_US, (second + 1) * SECOND_US);
-        let refreshed = before.iter().rposition(|one| one.counts.metadata_requests > 0).unwrap_or(0);
-        let failed = before[refreshed..].iter().find(|one| has_errors(one))?.second;
-        let has_retried = silent.iter().any(|one| one.second >= failed + SILENT_FOR.as_secs().cast_signed() && has_errors(one));
-        let later = instance.within(second * SECOND_US, i64::MAX);
-        let has_given_up = later.iter().all(|one| one.counts.metadata_requests == 0 && !one.is_refusing);
-        if !has_retried && !has_given_up {
-            return None;
-        }
-        let text = format!(
-            "{} had errors or lost its connection and {} had a new leader, but it sent no Metadata request for {} s from {second} s on.",
-            instance.name,
-            stall.partition,
-            silent.len()
-        );
-        Some((second, text))
-    })
+    instance
+        .stalls()
+        .filter(|stall| stall.segment.reason.why == Why::NotRefreshed)
+        .find_map(|stall| {
+            let silent = instance
+                .longest(&(stall.segment.from_us..stall.segment.until_us), |one| {
+                    one.counts.metadata_requests == 0 && one.established > 0
+                });
+            if silent.len() < SILENT_FOR.as_secs() as usize {
+                return None;
+            }
+            let second = silent.first()?.second;
+            // A client that saw no error since the second of its last request had no reason to
+            // refresh.
+            let before = instance.within(
+                stall.began_us.div_euclid(SECOND_US) * SECOND_US,
+                (second + 1) * SECOND_US,
+            );
+            let refreshed = before
+                .iter()
+                .rposition(|one| one.counts.metadata_requests > 0)
+                .unwrap_or(0);
+            let failed = before[refreshed..]
+                .iter()
+                .find(|one| has_errors(one))?
+                .second;
+            let has_retried = silent.iter().any(|one| {
+                one.second >= failed + SILENT_FOR.as_secs().cast_signed() && has_errors(one)
+            });
+            let later = instance.within(second * SECOND_US, i64::MAX);
+            let has_given_up = later
+                .iter()
+                .all(|one| one.counts.metadata_requests == 0 && !one.is_refusing);
+            if !has_retried && !has_given_up {
+                return None;
+            }
+            let text = format!(
+                "{} had errors or lost its connection and {} had a new leader, but it sent no \
+                 Metadata request for {} s from {second} s on.",
+                instance.name,
+                stall.partition,
+                silent.len()
+            );
+            Some((second, text))
+        })
 }

@@ -1,7 +1,9 @@
-//! A producer sends a record again at least once after a broker has rejected it with a retriable error or a sequence error.
+//! A producer sends a record again at least once after a broker has rejected it with a retriable
+//! error or a sequence error.
 //!
-//! A client that retries the records of another response with the same error may have let this one expire, which the wire does not show.
-//! Clients may rebuild their batches, so a record is identified by its key and value.
+//! A client that retries the records of another response with the same error may have let this one
+//! expire, which the wire does not show. Clients may rebuild their batches, so a record is
+//! identified by its key and value.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -29,7 +31,11 @@ impl Resends {
     pub(in crate::judge) fn request(&mut self, instance: u32, call: &Call) {
         match &call.body {
             Body::Produce(produce) => {
-                for Rejection { at, error, .. } in produce.resent.iter().filter_map(|record| self.pending.remove(record)) {
+                for Rejection { at, error, .. } in produce
+                    .resent
+                    .iter()
+                    .filter_map(|record| self.pending.remove(record))
+                {
                     self.retried.entry(error).or_insert([at; 2])[1] = at;
                 }
             }
@@ -38,25 +44,49 @@ impl Resends {
         }
     }
 
-    pub(in crate::judge) fn response(&mut self, at: Moment, instance: u32, call: &Call, reply: &Reply) {
+    pub(in crate::judge) fn response(
+        &mut self,
+        at: Moment,
+        instance: u32,
+        call: &Call,
+        reply: &Reply,
+    ) {
         match (&call.body, &reply.content) {
             (Body::Produce(produce), Content::Partitions(replies)) => {
                 let retried: FxHashSet<u64> = produce.resent.iter().copied().collect();
-                for (records, error) in replies.iter().filter_map(|reply| Some((reply.to_resend(), reply.error?))) {
+                for (records, error) in replies
+                    .iter()
+                    .filter_map(|reply| Some((reply.to_resend(), reply.error?)))
+                {
                     let first = records.iter().filter(|record| !retried.contains(record));
-                    self.pending.extend(first.map(|record| (*record, Rejection { at, instance, error })));
+                    self.pending.extend(first.map(|record| {
+                        (
+                            *record,
+                            Rejection {
+                                at,
+                                instance,
+                                error,
+                            },
+                        )
+                    }));
                 }
             }
-            (_, Content::Metadata(topics)) if topics.iter().any(|topic| topic.error.is_some() || topic.lacks_leader()) => {
+            (_, Content::Metadata(topics))
+                if topics
+                    .iter()
+                    .any(|topic| topic.error.is_some() || topic.lacks_leader()) =>
+            {
                 self.forget(instance);
             }
             _ => {}
         }
     }
 
-    /// The instance has a reason not to send them: it has ended or aborted, or may have used its retries on a broker that is down.
+    /// The instance has a reason not to send them: it has ended or aborted, or may have used its
+    /// retries on a broker that is down.
     pub(in crate::judge) fn forget(&mut self, instance: u32) {
-        self.pending.retain(|_, rejection| rejection.instance != instance);
+        self.pending
+            .retain(|_, rejection| rejection.instance != instance);
     }
 
     pub(in crate::judge) fn pending_since(&self) -> Option<Moment> {
@@ -65,15 +95,43 @@ impl Resends {
 
     /// The records that were never sent again, dated to the first rejection.
     pub(in crate::judge) fn take_dropped(&mut self) -> Option<(Moment, AppEvent)> {
-        self.pending.retain(|_, rejection| self.retried.get(&rejection.error).is_none_or(|times| *times == [rejection.at; 2]));
-        let Rejection { at, instance, error } = *self.pending.values().min_by_key(|one| one.at)?;
-        Some((at, AppEvent::NotResent { instance, records: self.pending.drain().count() as u64, error: error.name() }))
+        self.pending.retain(|_, rejection| {
+            self.retried
+                .get(&rejection.error)
+                .is_none_or(|times| *times == [rejection.at; 2])
+        });
+        let Rejection {
+            at,
+            instance,
+            error,
+        } = *self.pending.values().min_by_key(|one| one.at)?;
+        Some((
+            at,
+            AppEvent::NotResent {
+                instance,
+                records: self.pending.drain().count() as u64,
+                error: error.name(),
+            },
+        ))
     }
 }
 
 pub(super) fn evidence(app: &str, second: i64, event: &AppEvent) -> Option<String> {
-    let AppEvent::NotResent { instance, records, error } = event else { return None };
+    let AppEvent::NotResent {
+        instance,
+        records,
+        error,
+    } = event
+    else {
+        return None;
+    };
     let records = counted(*records as usize, "record");
-    let kind = if *error == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER.name() { "error" } else { "retriable error" };
-    Some(format!("`{app}/{instance}` never sent {records} again after the {kind} {error} at {second} s."))
+    let kind = if *error == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER.name() {
+        "error"
+    } else {
+        "retriable error"
+    };
+    Some(format!(
+        "`{app}/{instance}` never sent {records} again after the {kind} {error} at {second} s."
+    ))
 }

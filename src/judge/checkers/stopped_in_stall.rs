@@ -31,18 +31,28 @@ fn is_own(stall: &StallSegment) -> bool {
 }
 
 pub(super) fn check(evidence: &BugEvidence<'_>) -> Option<String> {
-    evidence.processes.stops.iter().find_map(|&(stop_us, instance)| {
-        let is_cut_short = |stall: &&StallSegment| {
-            // Some causes are known only to the second.
-            let has_lasted = stall.segment.from_us + STALLED_FOR_US <= stop_us && stop_us / SECOND_US <= stall.segment.until_us / SECOND_US;
-            is_own(stall) && stall.instance.is_none_or(|own| own == instance) && has_lasted
-        };
-        let StallSegment { partition, began_us, .. } = evidence.stalls.iter().find(is_cut_short)?;
-        let app = evidence.app;
-        let [began, stopped] = [*began_us, stop_us].map(seconds);
-        Some(format!(
-            "`{app}` had stalled on {partition} since {began} s when `{app}/{instance}` was stopped at {stopped} s, so it is unknown \
-             whether it hangs; leave more time before that stop"
-        ))
-    })
+    evidence
+        .processes
+        .stops
+        .iter()
+        .find_map(|&(stop_us, instance)| {
+            let is_cut_short = |stall: &&StallSegment| {
+                // Some causes are known only to the second.
+                let has_lasted = stall.segment.from_us + STALLED_FOR_US <= stop_us
+                    && stop_us / SECOND_US <= stall.segment.until_us / SECOND_US;
+                is_own(stall) && stall.instance.is_none_or(|own| own == instance) && has_lasted
+            };
+            let StallSegment {
+                partition,
+                began_us,
+                ..
+            } = evidence.stalls.iter().find(is_cut_short)?;
+            let app = evidence.app;
+            let [began, stopped] = [*began_us, stop_us].map(seconds);
+            Some(format!(
+                "`{app}` had stalled on {partition} since {began} s when `{app}/{instance}` was \
+                 stopped at {stopped} s, so it is unknown whether it hangs; leave more time \
+                 before that stop"
+            ))
+        })
 }

@@ -17,13 +17,27 @@ impl Misrouted {
 }
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let is_lasting = |one: &&Misrouted| one.is_repeated() && one.during.end - one.during.start >= MISROUTED_FOR.as_micros() as i64;
-    let Misrouted { partition, node, leader, known_since_us, during, .. } =
-        instance.evidence.misrouted.iter().filter(|one| one.instance == instance.index).find(is_lasting)?;
+    let is_lasting = |one: &&Misrouted| {
+        one.is_repeated() && one.during.end - one.during.start >= MISROUTED_FOR.as_micros() as i64
+    };
+    let Misrouted {
+        partition,
+        node,
+        leader,
+        known_since_us,
+        during,
+        ..
+    } = instance
+        .evidence
+        .misrouted
+        .iter()
+        .filter(|one| one.instance == instance.index)
+        .find(is_lasting)?;
     let since = known_since_us / SECOND_US;
     let lasted = (during.end - known_since_us) / SECOND_US;
     let text = format!(
-        "{} learned at {since} s that broker {leader} leads {partition}, but kept sending to broker {node} for {lasted} s.",
+        "{} learned at {since} s that broker {leader} leads {partition}, but kept sending to \
+         broker {node} for {lasted} s.",
         instance.name
     );
     Some((since, text))

@@ -4,7 +4,10 @@ use super::reading::input;
 use super::*;
 
 fn output() -> TopicPartition {
-    TopicPartition { topic: "invoices".into(), ..partition() }
+    TopicPartition {
+        topic: "invoices".into(),
+        ..partition()
+    }
 }
 
 fn member() -> Script {
@@ -12,7 +15,11 @@ fn member() -> Script {
 }
 
 /// It fetches whatever its input has, and commits and writes as these functions of the time say.
-fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: impl Fn(u64) -> bool) -> Outcome {
+fn pipeline(
+    end: fn(u64) -> i64,
+    commits: impl Fn(u64) -> Option<i64>,
+    writes: impl Fn(u64) -> bool,
+) -> Outcome {
     member().run(60_000, |script, ms| {
         script.poll_leader(ms, 1, end(ms));
         script.read(ms, if ms == 250 { 0 } else { end(ms - 250) }..end(ms));
@@ -28,19 +35,28 @@ fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: i
 #[test]
 fn a_reader_that_writes_only_at_its_start_may_then_be_silent() {
     for (until_ms, expected) in [(4_000, vec![]), (20_000, vec![StallKind::Silent])] {
-        assert_eq!(pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms).symptoms(), expected);
+        assert_eq!(
+            pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms).symptoms(),
+            expected
+        );
     }
 }
 
 #[test]
 fn a_filter_may_drop_its_last_inputs() {
     let end = |ms: u64| input(ms.min(20_500));
-    assert_eq!(pipeline(end, |ms| Some(end(ms)), |ms| ms <= 20_000).stalls, []);
+    assert_eq!(
+        pipeline(end, |ms| Some(end(ms)), |ms| ms <= 20_000).stalls,
+        []
+    );
 }
 
 #[test]
 fn writes_that_work_off_a_backlog_end_with_it() {
-    assert_eq!(pipeline(|_| 400, |ms| Some(input(ms).min(400)), |ms| ms <= 20_000).stalls, []);
+    assert_eq!(
+        pipeline(|_| 400, |ms| Some(input(ms).min(400)), |ms| ms <= 20_000).stalls,
+        []
+    );
 }
 
 #[test]
@@ -52,7 +68,10 @@ fn a_long_batch_of_a_backlog_is_lag_and_no_outage() {
 #[test]
 fn a_consumer_may_commit_the_offset_of_its_last_record() {
     let end = |ms: u64| (ms / 1_000).min(20).cast_signed();
-    assert_eq!(pipeline(end, |ms| (ms % 1_000 == 0).then(|| end(ms) - 1), |_| false).stalls, []);
+    assert_eq!(
+        pipeline(end, |ms| (ms % 1_000 == 0).then(|| end(ms) - 1), |_| false).stalls,
+        []
+    );
 }
 
 #[test]
@@ -61,7 +80,12 @@ fn records_that_were_truncated_do_not_wait() {
         script.poll_leader(ms, 1, if ms < 5_000 { 100 } else { 50 });
         script.read(ms, if ms == 250 { 0..100 } else { 50..50 });
         if [500, 750].contains(&ms) {
-            script.exchange(ms, ApiKey::OffsetCommit, commit(ms.cast_signed() / 15), None);
+            script.exchange(
+                ms,
+                ApiKey::OffsetCommit,
+                commit(ms.cast_signed() / 15),
+                None,
+            );
         }
     });
     assert_eq!(outcome.stalls, []);
@@ -73,7 +97,12 @@ fn a_commit_on_giving_up_partitions_does_not_show_that_it_commits_as_it_works() 
         script.poll_leader(ms, 1, input(ms));
         script.read(ms, input(ms - 250)..input(ms));
         if ms == 10_000 {
-            script.exchange(ms, ApiKey::Heartbeat, Body::Other, Some(REBALANCE_IN_PROGRESS));
+            script.exchange(
+                ms,
+                ApiKey::Heartbeat,
+                Body::Other,
+                Some(REBALANCE_IN_PROGRESS),
+            );
             script.exchange(ms, ApiKey::OffsetCommit, commit(input(ms)), None);
         }
     });
@@ -85,7 +114,12 @@ fn a_member_need_not_write_to_a_partition_after_a_rebalance() {
     let outcome = member().run(20_000, |script, ms| {
         if ms == 5_000 {
             let call = script.send(ms, 1, 5_000);
-            script.respond(ms, 1, &call, &result(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
+            script.respond(
+                ms,
+                1,
+                &call,
+                &result(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+            );
             script.heartbeat(ms, "billing", "orders", Some(Vec::new()));
         }
         script.write_to(ms, output());
@@ -99,15 +133,32 @@ fn a_poll_of_the_coordinator_does_not_undo_a_later_commit() {
     script.read(100, 0..100);
     script.exchange(5_000, ApiKey::OffsetCommit, commit(100), None);
     script.exchange(6_000, ApiKey::OffsetCommit, commit(20), None);
-    script.apply(6_100, Input::Committed { requested_at: at(5_900), group: "billing".to_owned(), offsets: vec![(partition(), 100)] });
-    assert!(script.events(7_000).iter().any(|event| matches!(event, AppEvent::CommitRewound { from: 100, to: 20, .. })));
+    script.apply(
+        6_100,
+        Input::Committed {
+            requested_at: at(5_900),
+            group: "billing".to_owned(),
+            offsets: vec![(partition(), 100)],
+        },
+    );
+    assert!(script.events(7_000).iter().any(|event| matches!(
+        event,
+        AppEvent::CommitRewound {
+            from: 100,
+            to: 20,
+            ..
+        }
+    )));
 }
 
 #[test]
 fn a_writer_hangs_on_a_request_that_never_gets_its_response() {
     let mut script = Script::new(Role::App);
     script.request(2, call(100, ApiKey::InitProducerId as i16, Body::Other));
-    assert_eq!(script.run(20_000, |_, _| {}).symptoms(), [StallKind::Unacknowledged]);
+    assert_eq!(
+        script.run(20_000, |_, _| {}).symptoms(),
+        [StallKind::Unacknowledged]
+    );
 }
 
 #[test]
@@ -127,12 +178,23 @@ fn after_the_load_it_is_busy_until_it_has_committed() {
     script.read(100, 0..100);
     script.exchange(1_000, ApiKey::OffsetCommit, commit(50), None);
     script.apply(1_500, Input::Closed);
-    assert_eq!([2_000, 60_000].map(|ms| script.tracker.is_busy(at(ms), None)), [true, false]);
+    assert_eq!(
+        [2_000, 60_000].map(|ms| script.tracker.is_busy(at(ms), None)),
+        [true, false]
+    );
 
     let batch = script.send_in(60_000, 1, 60_000, Some("job".to_owned()));
     script.respond(60_000, 1, &batch, &result(None));
     assert!(script.tracker.is_busy(at(100_000), None));
-    script.exchange(100_000, ApiKey::EndTxn, Body::EndTransaction { id: "job".to_owned(), commits: true }, None);
+    script.exchange(
+        100_000,
+        ApiKey::EndTxn,
+        Body::EndTransaction {
+            id: "job".to_owned(),
+            commits: true,
+        },
+        None,
+    );
     assert!(!script.tracker.is_busy(at(100_000), None));
 }
 
@@ -141,12 +203,19 @@ fn a_stall_ends_when_the_outputs_resume_and_not_at_the_commit_of_the_backlog() {
     let outcome = member().run(60_000, |script, ms| {
         script.poll_leader(ms, 1, input(ms));
         if !(20_250..35_000).contains(&ms) {
-            script.read(ms, input(if ms == 35_000 { 20_000 } else { ms - 250 })..input(ms));
+            script.read(
+                ms,
+                input(if ms == 35_000 { 20_000 } else { ms - 250 })..input(ms),
+            );
             script.write_to(ms, output());
         }
         if ms % 1_000 == 0 && !(20_250..40_000).contains(&ms) {
             script.exchange(ms + 10, ApiKey::OffsetCommit, commit(input(ms)), None);
         }
     });
-    assert!(matches!(outcome.gaps[..], [(20_250, Some(35_000..35_010))]), "{:?}", outcome.gaps);
+    assert!(
+        matches!(outcome.gaps[..], [(20_250, Some(35_000..35_010))]),
+        "{:?}",
+        outcome.gaps
+    );
 }

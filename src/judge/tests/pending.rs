@@ -8,15 +8,43 @@ use crate::record::apps::SkipReason;
 
 impl Script {
     pub(super) fn write_to(&mut self, ms: u64, of: TopicPartition) {
-        let batch = BatchHeader { records: 1, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
-        let call =
-            self.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches: vec![(of.clone(), batch)], ..Produce::default() })));
+        let batch = BatchHeader {
+            records: 1,
+            timestamp_ms: ms.cast_signed(),
+            fingerprint: ms,
+            ..BatchHeader::default()
+        };
+        let call = self.request(
+            1,
+            call(
+                ms,
+                0,
+                Body::Produce(Produce {
+                    acks: -1,
+                    batches: vec![(of.clone(), batch)],
+                    ..Produce::default()
+                }),
+            ),
+        );
         self.respond(ms, 1, &call, &reply_with(of_partition(of, None)));
     }
 
     fn poll_log(&mut self, ms: u64, id: u128, log: std::ops::Range<i64>) {
-        let offsets = vec![(partition(), LogOffsets { start: Some(log.start), last_stable: log.end, high_watermark: log.end })];
-        self.apply(ms, Input::Leader(LeaderPoll { topics: vec![("orders".into(), Some(TopicId(uuid::Uuid::from_u128(id))), 1)], offsets }));
+        let offsets = vec![(
+            partition(),
+            LogOffsets {
+                start: Some(log.start),
+                last_stable: log.end,
+                high_watermark: log.end,
+            },
+        )];
+        self.apply(
+            ms,
+            Input::Leader(LeaderPoll {
+                topics: vec![("orders".into(), Some(TopicId(uuid::Uuid::from_u128(id))), 1)],
+                offsets,
+            }),
+        );
     }
 }
 
@@ -41,8 +69,20 @@ fn a_partition_that_a_sticky_partitioner_has_left_is_not_pending_but_one_of_a_ke
 
 #[test]
 fn an_ignored_topic_may_stay_unread_or_fall_silent() {
-    for (ignored, is_reader) in [("orders", false), ("orders", true), ("others", false), ("others", true)] {
-        let outcome = Script::of(Role::App, &Settings { ignored_topics: vec![ignored.into()], ..service() }).run(20_000, |script, ms| {
+    for (ignored, is_reader) in [
+        ("orders", false),
+        ("orders", true),
+        ("others", false),
+        ("others", true),
+    ] {
+        let outcome = Script::of(
+            Role::App,
+            &Settings {
+                ignored_topics: vec![ignored.into()],
+                ..service()
+            },
+        )
+        .run(20_000, |script, ms| {
             if is_reader {
                 script.poll_leader(ms, 1, input(ms));
             }
@@ -52,7 +92,11 @@ fn an_ignored_topic_may_stay_unread_or_fall_silent() {
                 _ => {}
             }
         });
-        assert_eq!(outcome.stalls.is_empty(), ignored == "orders", "{is_reader}");
+        assert_eq!(
+            outcome.stalls.is_empty(),
+            ignored == "orders",
+            "{is_reader}"
+        );
     }
 }
 
@@ -63,7 +107,13 @@ fn a_topic_that_it_reads_back_is_its_work_only_if_it_has_no_other() {
             script.poll_leader(ms, 1, input(ms));
             script.write_to(ms, partition());
             if has_other {
-                script.write_to(ms, TopicPartition { topic: "totals".into(), ..partition() });
+                script.write_to(
+                    ms,
+                    TopicPartition {
+                        topic: "totals".into(),
+                        ..partition()
+                    },
+                );
             }
             if ms < 2_000 {
                 script.read(ms, input(ms - 250)..input(ms));
@@ -95,7 +145,15 @@ fn a_first_transaction_may_stay_open_until_its_timeout() {
     for (timeout_s, expected) in [(600, vec![]), (20, vec![StallKind::InTransaction])] {
         let mut script = Script::new(Role::App);
         let id = || "job".to_owned();
-        script.exchange(0, ApiKey::InitProducerId, Body::InitTransactions { id: id(), timeout: Duration::from_secs(timeout_s) }, None);
+        script.exchange(
+            0,
+            ApiKey::InitProducerId,
+            Body::InitTransactions {
+                id: id(),
+                timeout: Duration::from_secs(timeout_s),
+            },
+            None,
+        );
         let outcome = script.run(20_000, |script, ms| {
             let call = script.send_in(ms, 1, ms.cast_signed(), Some(id()));
             script.respond(ms, 1, &call, &result(None));
@@ -106,8 +164,13 @@ fn a_first_transaction_may_stay_open_until_its_timeout() {
 
 #[test]
 fn a_topic_that_was_created_again_must_be_read_from_its_start() {
-    // When the consumer first fetches from the new topic, and from where. The leader reports the new ID at 2 s.
-    for (fetches_ms, from, expected) in [(3_000, 0, vec![]), (1_900, 0, vec![]), (3_000, 100, vec![(0, 100, SkipReason::TopicRecreated)])] {
+    // When the consumer first fetches from the new topic, and from where. The leader reports the
+    // new ID at 2 s.
+    for (fetches_ms, from, expected) in [
+        (3_000, 0, vec![]),
+        (1_900, 0, vec![]),
+        (3_000, 100, vec![(0, 100, SkipReason::TopicRecreated)]),
+    ] {
         let mut script = Script::new(Role::App);
         script.poll_log(0, 1, 0..100);
         script.read(100, 0..100);
@@ -124,8 +187,21 @@ fn a_topic_that_was_created_again_must_be_read_from_its_start() {
             }
         }
         script.read(4_000, from + 5..120);
-        let skipped = |event| if let AppEvent::Skipped { from, to, reason, .. } = event { Some((from, to, reason)) } else { None };
-        assert_eq!(Vec::from_iter(script.events(5_000).into_iter().filter_map(skipped)), expected, "{fetches_ms}");
+        let skipped = |event| {
+            if let AppEvent::Skipped {
+                from, to, reason, ..
+            } = event
+            {
+                Some((from, to, reason))
+            } else {
+                None
+            }
+        };
+        assert_eq!(
+            Vec::from_iter(script.events(5_000).into_iter().filter_map(skipped)),
+            expected,
+            "{fetches_ms}"
+        );
     }
 }
 
@@ -147,7 +223,15 @@ fn offsets_of_a_deleted_topic_are_no_progress_in_the_new_one() {
                 script.exchange(ms, ApiKey::OffsetCommit, commit(100), None);
             }
         });
-        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| (stall.unread, stall.not_fetched))), expected);
+        assert_eq!(
+            Vec::from_iter(
+                outcome
+                    .stalls
+                    .iter()
+                    .map(|stall| (stall.unread, stall.not_fetched))
+            ),
+            expected
+        );
     }
 }
 
@@ -155,9 +239,21 @@ fn offsets_of_a_deleted_topic_are_no_progress_in_the_new_one() {
 fn a_failed_sasl_exchange_is_recorded_once_per_second() {
     let mut script = Script::new(Role::App);
     for turn in 1..=20 {
-        script.exchange(1_000 + turn * 100, ApiKey::SaslAuthenticate, Body::Other, Some(ErrorCode(58)));
+        script.exchange(
+            1_000 + turn * 100,
+            ApiKey::SaslAuthenticate,
+            Body::Other,
+            Some(ErrorCode(58)),
+        );
     }
-    let is_failure =
-        |event: &&AppEvent| matches!(event, AppEvent::Problem { problem: crate::record::apps::ConnectionProblem::Sasl(58), .. });
+    let is_failure = |event: &&AppEvent| {
+        matches!(
+            event,
+            AppEvent::Problem {
+                problem: crate::record::apps::ConnectionProblem::Sasl(58),
+                ..
+            }
+        )
+    };
     assert_eq!(script.events(4_000).iter().filter(is_failure).count(), 2);
 }

@@ -1,4 +1,5 @@
-//! Groups with a member outside the application. The application reads `orders/0`, and `orders/1` is in question.
+//! Groups with a member outside the application. The application reads `orders/0`, and `orders/1`
+//! is in question.
 
 use super::reading::input;
 use super::*;
@@ -8,7 +9,10 @@ use crate::kafka::admin::GroupView;
 const OTHER: &str = "other";
 
 fn of_topic(topic: &str, index: i32) -> TopicPartition {
-    TopicPartition { topic: topic.into(), ..orders(index) }
+    TopicPartition {
+        topic: topic.into(),
+        ..orders(index)
+    }
 }
 
 impl Script {
@@ -17,10 +21,23 @@ impl Script {
         let view = GroupView {
             state: "Stable".to_owned(),
             epoch: None,
-            members: members.iter().map(|(id, _)| ((*id).to_owned(), String::new())).collect(),
-            assignments: members.iter().filter_map(|(id, assigned)| Some(((*id).to_owned(), vec![assigned.clone()?]))).collect(),
+            members: members
+                .iter()
+                .map(|(id, _)| ((*id).to_owned(), String::new()))
+                .collect(),
+            assignments: members
+                .iter()
+                .filter_map(|(id, assigned)| Some(((*id).to_owned(), vec![assigned.clone()?])))
+                .collect(),
         };
-        self.apply(ms, Input::Group { requested_at: at(ms), group: Some(group.to_owned()), found: Some((BrokerId(1), Some(view))) });
+        self.apply(
+            ms,
+            Input::Group {
+                requested_at: at(ms),
+                group: Some(group.to_owned()),
+                found: Some((BrokerId(1), Some(view))),
+            },
+        );
     }
 }
 
@@ -35,7 +52,10 @@ fn hangs_with(settings: &Settings, mut turn: impl FnMut(&mut Script, u64)) -> bo
     });
     assert!(!outcome.events.contains(&AppEvent::Undecided));
     for stall in &outcome.stalls {
-        assert_eq!((stall.symptom, &stall.partitions), (StallKind::NeverFetched, &vec![orders(1)]));
+        assert_eq!(
+            (stall.symptom, &stall.partitions),
+            (StallKind::NeverFetched, &vec![orders(1)])
+        );
         assert_eq!(stall.unread, Some(input(outcome.ended_ms).unsigned_abs()));
     }
     !outcome.stalls.is_empty()
@@ -47,22 +67,47 @@ fn hangs(turn: impl FnMut(&mut Script, u64)) -> bool {
 
 #[test]
 fn a_partition_belongs_to_another_member_only_if_it_is_assigned_to_that_member() {
-    for (assigned, expected) in [(Some(orders(1)), false), (Some(of_topic("payments", 1)), true), (Some(orders(2)), true), (None, true)] {
+    for (assigned, expected) in [
+        (Some(orders(1)), false),
+        (Some(of_topic("payments", 1)), true),
+        (Some(orders(2)), true),
+        (None, true),
+    ] {
         let members = [(OWN, Some(orders(0))), (OTHER, assigned)];
-        assert_eq!(hangs(|script, ms| script.describe(ms, "billing", &members)), expected, "{members:?}");
+        assert_eq!(
+            hangs(|script, ms| script.describe(ms, "billing", &members)),
+            expected,
+            "{members:?}"
+        );
     }
 }
 
 #[test]
 fn a_partition_that_is_assigned_to_the_application_is_its_own() {
-    assert!(hangs(|script, ms| script.describe(ms, "billing", &[(OWN, Some(orders(1))), (OTHER, Some(orders(2)))])));
+    assert!(hangs(|script, ms| script.describe(
+        ms,
+        "billing",
+        &[(OWN, Some(orders(1))), (OTHER, Some(orders(2)))]
+    )));
 }
 
 #[test]
 fn another_member_keeps_its_partition_in_a_rebalance_but_not_when_it_leaves() {
-    for (later, expected) in [(&[(OWN, None), (OTHER, None)][..], false), (&[(OWN, None)], true), (&[(OWN, None), ("new", None)], true)] {
+    for (later, expected) in [
+        (&[(OWN, None), (OTHER, None)][..], false),
+        (&[(OWN, None)], true),
+        (&[(OWN, None), ("new", None)], true),
+    ] {
         let first = [(OWN, Some(orders(0))), (OTHER, Some(orders(1)))];
-        assert_eq!(hangs(|script, ms| script.describe(ms, "billing", if ms < 10_000 { &first } else { later })), expected, "{later:?}");
+        assert_eq!(
+            hangs(|script, ms| script.describe(
+                ms,
+                "billing",
+                if ms < 10_000 { &first } else { later }
+            )),
+            expected,
+            "{later:?}"
+        );
     }
 }
 
@@ -71,7 +116,11 @@ fn the_later_of_the_description_and_the_wire_decides() {
     for (described_ms, received_ms, expected) in [(5_000, 10_000, true), (10_000, 5_000, false)] {
         let turn = |script: &mut Script, ms| {
             if ms == described_ms {
-                script.describe(ms, "billing", &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))]);
+                script.describe(
+                    ms,
+                    "billing",
+                    &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))],
+                );
             } else if ms == received_ms {
                 script.heartbeat(ms, "billing", "orders", Some(vec![orders(0), orders(1)]));
             }
@@ -86,7 +135,14 @@ fn without_assignments_only_commits_of_that_partition_show_its_owner() {
         let turn = |script: &mut Script, ms| {
             script.describe(ms, "billing", &[(OWN, None), (OTHER, None)]);
             let offsets = vec![(committed.clone(), input(ms - 250))];
-            script.apply(ms, Input::Committed { requested_at: at(ms), group: "billing".to_owned(), offsets });
+            script.apply(
+                ms,
+                Input::Committed {
+                    requested_at: at(ms),
+                    group: "billing".to_owned(),
+                    offsets,
+                },
+            );
         };
         assert_eq!(hangs(turn), expected, "{committed}");
     }
@@ -99,7 +155,11 @@ fn an_owner_counts_only_in_the_group_that_reads_the_topic() {
             if ms == 250 {
                 script.heartbeat(ms, "audit", "payments", Some(vec![orders(0)]));
             }
-            script.describe(ms, shared, &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))]);
+            script.describe(
+                ms,
+                shared,
+                &[(OWN, Some(orders(0))), (OTHER, Some(orders(1)))],
+            );
         };
         assert_eq!(hangs(turn), expected, "{shared}");
     }
@@ -108,17 +168,27 @@ fn an_owner_counts_only_in_the_group_that_reads_the_topic() {
 #[test]
 fn the_assignments_of_a_classic_group_lack_the_prefix_of_its_namespace() {
     // On the brokers, the topic is `orders`.
-    let settings = Settings { namespace: Some("or".to_owned()), ..service() };
+    let settings = Settings {
+        namespace: Some("or".to_owned()),
+        ..service()
+    };
     for (topic, expected) in [("ders", false), ("orders", true)] {
-        let turn = |script: &mut Script, ms| script.describe(ms, "billing", &[(OTHER, Some(of_topic(topic, 1)))]);
+        let turn = |script: &mut Script, ms| {
+            script.describe(ms, "billing", &[(OTHER, Some(of_topic(topic, 1)))])
+        };
         assert_eq!(hangs_with(&settings, turn), expected, "{topic}");
     }
 }
 
 #[test]
 fn an_existing_topic_in_the_assignments_of_a_classic_group_gets_no_prefix() {
-    let settings = Settings { namespace: Some("run-".to_owned()), existing_topics: ["orders".into()].into(), ..service() };
-    assert!(!hangs_with(&settings, |script: &mut Script, ms| script.describe(ms, "billing", &[(OTHER, Some(orders(1)))])));
+    let settings = Settings {
+        namespace: Some("run-".to_owned()),
+        existing_topics: ["orders".into()].into(),
+        ..service()
+    };
+    assert!(!hangs_with(&settings, |script: &mut Script, ms| script
+        .describe(ms, "billing", &[(OTHER, Some(orders(1)))])));
 }
 
 #[test]
@@ -135,5 +205,8 @@ fn the_outage_of_a_killed_application_lasts_until_another_member_takes_its_parti
             script.start(ms);
         }
     });
-    assert_eq!((outcome.gaps, outcome.stalls), (vec![(10_250, Some(25_000))], vec![]));
+    assert_eq!(
+        (outcome.gaps, outcome.stalls),
+        (vec![(10_250, Some(25_000))], vec![])
+    );
 }

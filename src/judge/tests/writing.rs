@@ -18,8 +18,16 @@ fn transactional(first_ms: u64, failing: std::ops::Range<u64>) -> Outcome {
     Script::new(Role::App).run(20_000, |script, ms| {
         if is_open {
             is_open = failing.contains(&ms);
-            let end = Body::EndTransaction { id: "copier".to_owned(), commits: true };
-            script.exchange(ms, ApiKey::EndTxn, end, is_open.then_some(COORDINATOR_NOT_AVAILABLE));
+            let end = Body::EndTransaction {
+                id: "copier".to_owned(),
+                commits: true,
+            };
+            script.exchange(
+                ms,
+                ApiKey::EndTxn,
+                end,
+                is_open.then_some(COORDINATOR_NOT_AVAILABLE),
+            );
         } else if ms >= first_ms && ms % 1_000 == 0 {
             let call = script.send_in(ms, 1, ms.cast_signed(), Some("copier".to_owned()));
             script.respond(ms, 1, &call, &result(None));
@@ -31,35 +39,76 @@ fn transactional(first_ms: u64, failing: std::ops::Range<u64>) -> Outcome {
 #[test]
 fn a_regular_writer_that_falls_silent_hangs_after_the_grace_period() {
     let silent = writer(&service(), |ms| ms <= 10_000);
-    assert_eq!((silent.gaps, silent.stalls[0].symptom, silent.ended_ms), (vec![(10_000, None)], StallKind::Silent, 55_250));
+    assert_eq!(
+        (silent.gaps, silent.stalls[0].symptom, silent.ended_ms),
+        (vec![(10_000, None)], StallKind::Silent, 55_250)
+    );
 
-    let declared = writer(&Settings { writes_irregularly: true, ..service() }, |ms| ms <= 10_000);
-    assert_eq!((declared.gaps, declared.stalls, declared.ended_ms), (vec![], vec![], 25_250));
+    let declared = writer(
+        &Settings {
+            writes_irregularly: true,
+            ..service()
+        },
+        |ms| ms <= 10_000,
+    );
+    assert_eq!(
+        (declared.gaps, declared.stalls, declared.ended_ms),
+        (vec![], vec![], 25_250)
+    );
 }
 
-/// Writes every 250 ms. A step kills it at each of `kills_ms`; a new process starts 1 s later, and writes 3 s after the kill.
+/// Writes every 250 ms. A step kills it at each of `kills_ms`; a new process starts 1 s later, and
+/// writes 3 s after the kill.
 fn killed(spec: &Settings, kills_ms: &[u64], is_removed: bool) -> Outcome {
-    Script::of(Role::App, spec).run(20_000, |script, ms| match kills_ms.iter().rfind(|kill_ms| **kill_ms <= ms).map(|kill| ms - kill) {
-        Some(0) => {
-            if is_removed {
-                script.apply(ms, Input::Resized(0));
+    Script::of(Role::App, spec).run(20_000, |script, ms| {
+        match kills_ms
+            .iter()
+            .rfind(|kill_ms| **kill_ms <= ms)
+            .map(|kill| ms - kill)
+        {
+            Some(0) => {
+                if is_removed {
+                    script.apply(ms, Input::Resized(0));
+                }
+                script.kill(ms);
             }
-            script.kill(ms);
+            Some(1_000) => script.start(ms),
+            Some(1..3_000) => {}
+            _ => script.write(ms - 5, 1, ms.cast_signed() - 5),
         }
-        Some(1_000) => script.start(ms),
-        Some(1..3_000) => {}
-        _ => script.write(ms - 5, 1, ms.cast_signed() - 5),
     })
 }
 
 #[test]
 fn the_downtime_of_a_writer_lasts_until_its_next_process_writes() {
-    assert_eq!(killed(&service(), &[10_000], false).gaps, [(10_000, Some(13_000))]);
-    assert_eq!(killed(&service(), &[750], false).gaps, [(750, Some(3_750))], "before there is a rhythm");
-    assert_eq!(killed(&service(), &[10_000, 12_000], false).gaps, [(10_000, Some(15_000))], "killed again while it starts");
+    assert_eq!(
+        killed(&service(), &[10_000], false).gaps,
+        [(10_000, Some(13_000))]
+    );
+    assert_eq!(
+        killed(&service(), &[750], false).gaps,
+        [(750, Some(3_750))],
+        "before there is a rhythm"
+    );
+    assert_eq!(
+        killed(&service(), &[10_000, 12_000], false).gaps,
+        [(10_000, Some(15_000))],
+        "killed again while it starts"
+    );
 
     assert_eq!(killed(&service(), &[10_000], true).gaps, []);
-    assert_eq!(killed(&Settings { writes_irregularly: true, ..service() }, &[10_000], false).gaps, []);
+    assert_eq!(
+        killed(
+            &Settings {
+                writes_irregularly: true,
+                ..service()
+            },
+            &[10_000],
+            false
+        )
+        .gaps,
+        []
+    );
 }
 
 #[test]
@@ -71,7 +120,10 @@ fn a_writer_that_does_not_return_after_a_kill_is_stalled_from_the_kill() {
             11_000 if is_started => script.start(ms),
             _ => {}
         });
-        assert_eq!((outcome.gaps, outcome.stalls.len()), (vec![(10_000, None)], hangs));
+        assert_eq!(
+            (outcome.gaps, outcome.stalls.len()),
+            (vec![(10_000, None)], hangs)
+        );
     }
 }
 
@@ -88,9 +140,18 @@ fn a_stall_that_a_restart_interrupts_is_one_stall() {
 #[test]
 fn the_grace_period_ends_with_the_recovery_or_at_its_limit() {
     let late = writer(&service(), |ms| !(10_001..40_000).contains(&ms));
-    assert_eq!((late.gaps, late.stalls, late.ended_ms), (vec![(10_000, Some(40_000))], vec![], 40_000));
+    assert_eq!(
+        (late.gaps, late.stalls, late.ended_ms),
+        (vec![(10_000, Some(40_000))], vec![], 40_000)
+    );
 
-    let limited = writer(&Settings { grace: Duration::from_secs(3), ..service() }, |ms| ms <= 10_000);
+    let limited = writer(
+        &Settings {
+            grace: Duration::from_secs(3),
+            ..service()
+        },
+        |ms| ms <= 10_000,
+    );
     assert_eq!((limited.stalls.len(), limited.ended_ms), (1, 28_000));
 }
 
@@ -103,11 +164,20 @@ fn a_rare_writer_is_not_stalled_between_its_records() {
 #[test]
 fn a_transaction_that_cannot_end_is_a_stall_even_if_it_is_the_first() {
     assert_eq!(transactional(1_000, 0..0).gaps, []);
-    assert_eq!(transactional(1_000, 5_000..20_000).gaps, [(5_000, Some(20_000))]);
-    assert_eq!(transactional(5_000, 5_000..20_000).gaps, [(5_250, Some(20_000))]);
+    assert_eq!(
+        transactional(1_000, 5_000..20_000).gaps,
+        [(5_000, Some(20_000))]
+    );
+    assert_eq!(
+        transactional(5_000, 5_000..20_000).gaps,
+        [(5_250, Some(20_000))]
+    );
 
     let stuck = transactional(1_000, 5_000..u64::MAX);
-    assert_eq!((stuck.gaps, stuck.stalls[0].symptom), (vec![(5_000, None)], StallKind::InTransaction));
+    assert_eq!(
+        (stuck.gaps, stuck.stalls[0].symptom),
+        (vec![(5_000, None)], StallKind::InTransaction)
+    );
 }
 
 #[test]
@@ -124,7 +194,15 @@ fn a_late_acknowledgement_is_no_recovery_until_its_transaction_ends() {
                 script.respond(ms, 1, pending.as_ref().unwrap(), &result(None));
             }
             if is_working {
-                script.exchange(ms, ApiKey::EndTxn, Body::EndTransaction { id: id(), commits: true }, None);
+                script.exchange(
+                    ms,
+                    ApiKey::EndTxn,
+                    Body::EndTransaction {
+                        id: id(),
+                        commits: true,
+                    },
+                    None,
+                );
             }
         });
         assert_eq!(outcome.symptoms(), expected);
@@ -138,7 +216,12 @@ fn an_exit_with_0_is_giving_up_only_after_an_error() {
         let call = script.send(1_050, 1, 1_050);
         script.respond(1_055, 1, &call, &result(error));
         script.exit(1_100, 0);
-        assert_eq!(script.events(5_000).contains(&AppEvent::GaveUp { instance: 0 }), error.is_some());
+        assert_eq!(
+            script
+                .events(5_000)
+                .contains(&AppEvent::GaveUp { instance: 0 }),
+            error.is_some()
+        );
     }
 }
 
@@ -147,8 +230,26 @@ fn a_different_batch_at_an_acknowledged_offset_is_no_retry() {
     for (content, expected) in [(1, 2), (2, 4)] {
         let mut script = Script::new(Role::App);
         for (ms, content) in [(0, 1), (100, content)] {
-            let batches = vec![(partition(), BatchHeader { records: 2, records_crc: content, ..BatchHeader::default() })];
-            let call = script.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches, ..Produce::default() })));
+            let batches = vec![(
+                partition(),
+                BatchHeader {
+                    records: 2,
+                    records_crc: content,
+                    ..BatchHeader::default()
+                },
+            )];
+            let call = script.request(
+                1,
+                call(
+                    ms,
+                    0,
+                    Body::Produce(Produce {
+                        acks: -1,
+                        batches,
+                        ..Produce::default()
+                    }),
+                ),
+            );
             script.respond(ms, 1, &call, &result(None));
         }
         assert_eq!(script.tracker.instance(0).counts.acknowledged, expected);
@@ -159,7 +260,12 @@ fn a_different_batch_at_an_acknowledged_offset_is_no_retry() {
 fn a_producer_that_never_gets_its_id_hangs_although_it_has_no_rhythm() {
     for (retries, expected) in [(false, &[StallKind::CannotWrite][..]), (true, &[])] {
         let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
-            1_000 => script.exchange(ms, ApiKey::InitProducerId, Body::Other, Some(ErrorCode::REQUEST_TIMED_OUT)),
+            1_000 => script.exchange(
+                ms,
+                ApiKey::InitProducerId,
+                Body::Other,
+                Some(ErrorCode::REQUEST_TIMED_OUT),
+            ),
             2_000 if retries => script.exchange(ms, ApiKey::InitProducerId, Body::Other, None),
             _ => {}
         });
@@ -177,7 +283,13 @@ fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() 
                 script.learn(ms, 1, 0);
             }
             if ms % 1_000 == 0 {
-                script.apply(ms, Input::Second { second: 0, is_refusing: false });
+                script.apply(
+                    ms,
+                    Input::Second {
+                        second: 0,
+                        is_refusing: false,
+                    },
+                );
             }
         });
         assert_eq!(outcome.symptoms(), expected);
@@ -188,7 +300,12 @@ fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() 
 fn concurrent_transactions_do_not_hide_the_rhythm() {
     let outcome = Script::new(Role::App).run(20_000, |script, ms| {
         if !(5_001..15_000).contains(&ms) {
-            script.exchange(ms - 20, ApiKey::AddPartitionsToTxn, Body::Other, Some(ErrorCode(51)));
+            script.exchange(
+                ms - 20,
+                ApiKey::AddPartitionsToTxn,
+                Body::Other,
+                Some(ErrorCode(51)),
+            );
             script.exchange(ms - 10, ApiKey::AddPartitionsToTxn, Body::Other, None);
             script.write(ms - 5, 1, ms.cast_signed() - 5);
         }
@@ -198,15 +315,46 @@ fn concurrent_transactions_do_not_hide_the_rhythm() {
 
 #[test]
 fn the_records_of_a_commit_without_a_response_are_counted_apart() {
-    for (is_committing, expected) in
-        [(true, AppEvent::Uncommitted { records: 0, unknown: 2 }), (false, AppEvent::Uncommitted { records: 2, unknown: 0 })]
-    {
+    for (is_committing, expected) in [
+        (
+            true,
+            AppEvent::Uncommitted {
+                records: 0,
+                unknown: 2,
+            },
+        ),
+        (
+            false,
+            AppEvent::Uncommitted {
+                records: 2,
+                unknown: 0,
+            },
+        ),
+    ] {
         let mut script = Script::new(Role::App);
         let id = || "copier".to_owned();
-        script.exchange(0, ApiKey::InitProducerId, Body::InitTransactions { id: id(), timeout: Duration::from_secs(60) }, None);
+        script.exchange(
+            0,
+            ApiKey::InitProducerId,
+            Body::InitTransactions {
+                id: id(),
+                timeout: Duration::from_secs(60),
+            },
+            None,
+        );
         let batch = script.send_in(10, 1, 10, Some(id()));
         script.respond(20, 1, &batch, &result(None));
-        script.request(2, call(30, ApiKey::EndTxn as i16, Body::EndTransaction { id: id(), commits: is_committing }));
+        script.request(
+            2,
+            call(
+                30,
+                ApiKey::EndTxn as i16,
+                Body::EndTransaction {
+                    id: id(),
+                    commits: is_committing,
+                },
+            ),
+        );
         script.exit(40, 137);
         assert!(script.events(100).contains(&expected), "{expected:?}");
     }
@@ -228,7 +376,12 @@ fn a_transaction_that_cannot_begin_is_a_stall_before_there_is_a_rhythm() {
     for (succeeds_ms, expected) in [(13_000, vec![(2_000, Some(13_000))]), (2_500, vec![])] {
         let mut script = Script::new(Role::App);
         script.write(1_000, 1, 1_000);
-        script.exchange(2_000, ApiKey::AddPartitionsToTxn, Body::Other, Some(COORDINATOR_NOT_AVAILABLE));
+        script.exchange(
+            2_000,
+            ApiKey::AddPartitionsToTxn,
+            Body::Other,
+            Some(COORDINATOR_NOT_AVAILABLE),
+        );
         script.exchange(succeeds_ms, ApiKey::AddPartitionsToTxn, Body::Other, None);
         script.write(succeeds_ms + 10, 1, succeeds_ms.cast_signed() + 10);
         assert_eq!(script.gaps(succeeds_ms + 100), expected);

@@ -64,12 +64,18 @@ impl Admin {
                 .with_operation(acl.operation as i8)
                 .with_permission_type(acl.permission as i8)
         };
-        self.send_any(&CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect()), |response| {
-            response
-                .results
-                .iter()
-                .try_for_each(|result| AttemptError::check("CreateAcls", result.error_code, result.error_message.as_ref()))
-        })
+        self.send_any(
+            &CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect()),
+            |response| {
+                response.results.iter().try_for_each(|result| {
+                    AttemptError::check(
+                        "CreateAcls",
+                        result.error_code,
+                        result.error_message.as_ref(),
+                    )
+                })
+            },
+        )
         .await
     }
 
@@ -82,20 +88,34 @@ impl Admin {
             .with_host_filter(Some(text(ANY_HOST)))
             .with_operation(acl.operation as i8)
             .with_permission_type(acl.permission as i8);
-        self.send_any(&DeleteAclsRequest::default().with_filters(vec![filter]), |response| {
-            response.filter_results.iter().try_for_each(|result| {
-                AttemptError::check("DeleteAcls", result.error_code, result.error_message.as_ref())?;
-                result
-                    .matching_acls
-                    .iter()
-                    .try_for_each(|acl| AttemptError::check("DeleteAcls", acl.error_code, acl.error_message.as_ref()))
-            })
-        })
+        self.send_any(
+            &DeleteAclsRequest::default().with_filters(vec![filter]),
+            |response| {
+                response.filter_results.iter().try_for_each(|result| {
+                    AttemptError::check(
+                        "DeleteAcls",
+                        result.error_code,
+                        result.error_message.as_ref(),
+                    )?;
+                    result.matching_acls.iter().try_for_each(|acl| {
+                        AttemptError::check(
+                            "DeleteAcls",
+                            acl.error_code,
+                            acl.error_message.as_ref(),
+                        )
+                    })
+                })
+            },
+        )
         .await
     }
 
     /// Queries one broker, without retries.
-    pub(crate) async fn acl_state(&self, broker: &HostPort, acl: &Acl) -> Result<AclState, AdminError> {
+    pub(crate) async fn acl_state(
+        &self,
+        broker: &HostPort,
+        acl: &Acl,
+    ) -> Result<AclState, AdminError> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(acl.resource as i8)
             .with_resource_name_filter(Some(text(&acl.name)))
@@ -105,11 +125,33 @@ impl Admin {
             .with_operation(ANY)
             .with_permission_type(ANY);
         let response = self.send(broker, &request).await?;
-        AttemptError::check("DescribeAcls", response.error_code, response.error_message.as_ref()).map_err(AttemptError::into_error)?;
-        let own = response.resources.iter().filter(|found| found.pattern_type == LITERAL && found.resource_name.as_str() == acl.name);
-        let wanted = (acl.principal.as_str(), ANY_HOST, acl.operation as i8, acl.permission as i8);
+        AttemptError::check(
+            "DescribeAcls",
+            response.error_code,
+            response.error_message.as_ref(),
+        )
+        .map_err(AttemptError::into_error)?;
+        let own = response.resources.iter().filter(|found| {
+            found.pattern_type == LITERAL && found.resource_name.as_str() == acl.name
+        });
+        let wanted = (
+            acl.principal.as_str(),
+            ANY_HOST,
+            acl.operation as i8,
+            acl.permission as i8,
+        );
         let mut entries = own.flat_map(|found| &found.acls);
-        let exists = entries.any(|found| (found.principal.as_str(), found.host.as_str(), found.operation, found.permission_type) == wanted);
-        Ok(AclState { exists, is_restricted: !response.resources.is_empty() })
+        let exists = entries.any(|found| {
+            (
+                found.principal.as_str(),
+                found.host.as_str(),
+                found.operation,
+                found.permission_type,
+            ) == wanted
+        });
+        Ok(AclState {
+            exists,
+            is_restricted: !response.resources.is_empty(),
+        })
     }
 }

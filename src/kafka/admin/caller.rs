@@ -1,6 +1,8 @@
-//! Sends requests to one listener, one at a time, over a persistent connection. Used to monitor a single node.
+//! Sends requests to one listener, one at a time, over a persistent connection. Used to monitor a
+//! single node.
 //!
-//! Unlike [`Admin`](super::Admin), it never retries, because its users need to see that a connection has ended.
+//! Unlike [`Admin`](super::Admin), it never retries, because its users need to see that a
+//! connection has ended.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,8 +37,21 @@ pub(crate) struct Caller {
 
 impl Caller {
     /// Creates an unconnected caller whose connections are counted in `traffic`.
-    pub(crate) fn new(listener: HostPort, client: impl Into<Identity>, timeout: Duration, clock: Clock, traffic: Traffic) -> Self {
-        Self { listener, identity: client.into(), timeout, clock, traffic, connection: None }
+    pub(crate) fn new(
+        listener: HostPort,
+        client: impl Into<Identity>,
+        timeout: Duration,
+        clock: Clock,
+        traffic: Traffic,
+    ) -> Self {
+        Self {
+            listener,
+            identity: client.into(),
+            timeout,
+            clock,
+            traffic,
+            connection: None,
+        }
     }
 
     /// Connects, unless there is a usable connection.
@@ -51,19 +66,30 @@ impl Caller {
 
     /// Fetches the OAuth token, if a new connection needs one. Returns false if there is none.
     pub(crate) async fn prefetch_token(&mut self) -> bool {
-        self.connection.as_mut().is_some_and(Rpc::is_usable) || self.identity.security.prefetch_token().await
+        self.connection.as_mut().is_some_and(Rpc::is_usable)
+            || self.identity.security.prefetch_token().await
     }
 
-    /// The node's own metadata for these topics, not yet decoded. The request does not auto-create topics.
+    /// The node's own metadata for these topics, not yet decoded. The request does not auto-create
+    /// topics.
     ///
     /// # Errors
     /// The node did not respond.
-    pub(crate) async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataResult, AdminError> {
+    pub(crate) async fn metadata(
+        &mut self,
+        topics: &[TopicName],
+    ) -> Result<MetadataResult, AdminError> {
         let mut connection = self.connected().await?;
-        let response = connection.call_undecoded(&metadata_request(Some(topics)), self.timeout).await;
+        let response = connection
+            .call_undecoded(&metadata_request(Some(topics)), self.timeout)
+            .await;
         self.connection = Some(connection);
         let (frame, version) = response?;
-        Ok(MetadataResult { listener: self.listener.clone(), frame, version })
+        Ok(MetadataResult {
+            listener: self.listener.clone(),
+            frame,
+            version,
+        })
     }
 
     /// Describes the metadata quorum. Works only on a broker's listener or the active controller's.
@@ -86,11 +112,13 @@ impl Caller {
         Ok(read_ends(self.send(&ends_request(end, partitions)).await?))
     }
 
-    /// Sends a request of about this size that costs the broker no work, and waits for its response.
+    /// Sends a request of about this size that costs the broker no work, and waits for its
+    /// response.
     pub(crate) async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
         /// Brokers skip a tagged field that they do not know.
         const UNKNOWN_TAG: i32 = 10_000;
-        let request = versions_request().with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
+        let request =
+            versions_request().with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
         self.send(&request).await.map(drop)
     }
 
@@ -99,22 +127,46 @@ impl Caller {
         self.send_up_to(request, i16::MAX).await
     }
 
-    pub(super) async fn send_up_to<R: Request>(&mut self, request: &R, version_max: i16) -> Result<R::Response, RpcError> {
+    pub(super) async fn send_up_to<R: Request>(
+        &mut self,
+        request: &R,
+        version_max: i16,
+    ) -> Result<R::Response, RpcError> {
         let mut connection = self.connected().await?;
-        let response = connection.call_version(request, connection.highest_version::<R>()?.min(version_max), self.timeout).await;
+        let response = connection
+            .call_version(
+                request,
+                connection.highest_version::<R>()?.min(version_max),
+                self.timeout,
+            )
+            .await;
         self.connection = Some(connection);
         response
     }
 
     async fn connected(&mut self) -> Result<Rpc, RpcError> {
-        match self.connection.take().and_then(|mut connection| connection.is_usable().then_some(connection)) {
+        match self
+            .connection
+            .take()
+            .and_then(|mut connection| connection.is_usable().then_some(connection))
+        {
             Some(connection) => Ok(connection),
-            None => Rpc::connect(&self.listener, &self.identity, self.timeout, &self.clock, &self.traffic).await,
+            None => {
+                Rpc::connect(
+                    &self.listener,
+                    &self.identity,
+                    self.timeout,
+                    &self.clock,
+                    &self.traffic,
+                )
+                .await
+            }
         }
     }
 }
 
-/// An undecoded Metadata response. Comparing it with the previous one is much cheaper than decoding it.
+/// An undecoded Metadata response. Comparing it with the previous one is much cheaper than decoding
+/// it.
 #[derive(Clone, Debug)]
 pub(crate) struct MetadataResult {
     listener: HostPort,
@@ -126,9 +178,11 @@ pub(crate) struct MetadataResult {
 const CORRELATION_ID_BYTES: usize = 4;
 
 impl MetadataResult {
-    /// Whether both responses have the same bytes. Equivalent responses may differ, because a broker names a random controller.
+    /// Whether both responses have the same bytes. Equivalent responses may differ, because a
+    /// broker names a random controller.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.version == other.version && self.frame.get(CORRELATION_ID_BYTES..) == other.frame.get(CORRELATION_ID_BYTES..)
+        self.version == other.version
+            && self.frame.get(CORRELATION_ID_BYTES..) == other.frame.get(CORRELATION_ID_BYTES..)
     }
 
     /// Decodes the response.
@@ -136,8 +190,12 @@ impl MetadataResult {
     /// # Errors
     /// It has a top-level error code or is malformed.
     pub(crate) fn read(&self) -> Result<ClusterView, AdminError> {
-        let malformed = |source| RpcError::Malformed { address: self.listener.clone(), source };
-        let response = decode_response::<MetadataRequest>(self.frame.clone(), self.version).map_err(malformed)?;
+        let malformed = |source| RpcError::Malformed {
+            address: self.listener.clone(),
+            source,
+        };
+        let response = decode_response::<MetadataRequest>(self.frame.clone(), self.version)
+            .map_err(malformed)?;
         read_metadata(response).map_err(AttemptError::into_error)
     }
 }
@@ -151,18 +209,38 @@ mod tests {
     use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
     fn caller(broker: &FakeBroker, timeout: Duration) -> Caller {
-        Caller::new(broker.host_port(), "chaos-probe", timeout, Clock::real(), Traffic::default())
+        Caller::new(
+            broker.host_port(),
+            "chaos-probe",
+            timeout,
+            Clock::real(),
+            Traffic::default(),
+        )
     }
 
     fn connections(state: &Shared) -> usize {
-        state.lock().unwrap().requests.iter().filter(|(_, api, _)| *api == ApiKey::ApiVersions).count()
+        state
+            .lock()
+            .unwrap()
+            .requests
+            .iter()
+            .filter(|(_, api, _)| *api == ApiKey::ApiVersions)
+            .count()
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_connection_carries_all_requests() {
         let (state, broker) = one_broker().await;
-        state.lock().unwrap().topics.insert("orders".into(), vec![vec![1], vec![1]]);
-        state.lock().unwrap().ends.insert(("orders".into(), 1), (7, 9));
+        state
+            .lock()
+            .unwrap()
+            .topics
+            .insert("orders".into(), vec![vec![1], vec![1]]);
+        state
+            .lock()
+            .unwrap()
+            .ends
+            .insert(("orders".into(), 1), (7, 9));
         let mut caller = caller(&broker, Duration::from_secs(2));
         let names: [TopicName; 1] = ["orders".into()];
         let response = caller.metadata(&names).await.unwrap();
@@ -171,10 +249,26 @@ mod tests {
         state.lock().unwrap().epochs.insert(("orders".into(), 1), 4);
         assert!(!caller.metadata(&names).await.unwrap().is_same(&response));
         assert_eq!(caller.quorum().await.unwrap().leader, BrokerId(1));
-        let partition = |index| TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) };
-        let ends = caller.ends(End::HighWatermark, &[(partition(0), None), (partition(1), None)]).await.unwrap();
-        let expected = [(partition(0), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)), (partition(1), Ok(7))];
-        assert_eq!(ends, BTreeMap::from(expected), "an error response keeps the connection");
+        let partition = |index| TopicPartition {
+            topic: "orders".into(),
+            partition: PartitionIndex(index),
+        };
+        let ends = caller
+            .ends(
+                End::HighWatermark,
+                &[(partition(0), None), (partition(1), None)],
+            )
+            .await
+            .unwrap();
+        let expected = [
+            (partition(0), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+            (partition(1), Ok(7)),
+        ];
+        assert_eq!(
+            ends,
+            BTreeMap::from(expected),
+            "an error response keeps the connection"
+        );
         assert_eq!(connections(&state), 1);
     }
 
@@ -185,7 +279,10 @@ mod tests {
         caller.connect().await.unwrap();
         broker.freeze(true);
         let silent = caller.quorum().await.unwrap_err().to_string();
-        assert!(silent.ends_with("did not respond to DescribeQuorum within 300ms"), "{silent}");
+        assert!(
+            silent.ends_with("did not respond to DescribeQuorum within 300ms"),
+            "{silent}"
+        );
         broker.freeze(false);
         caller.quorum().await.unwrap();
         assert_eq!(connections(&state), 2);
@@ -200,6 +297,9 @@ mod tests {
                 Err(error) => break error,
             }
         };
-        assert!(matches!(refused, AdminError::Rpc(RpcError::Connect { .. })), "{refused}");
+        assert!(
+            matches!(refused, AdminError::Rpc(RpcError::Connect { .. })),
+            "{refused}"
+        );
     }
 }

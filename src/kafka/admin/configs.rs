@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::{
-    AlterConfigsRequest, DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    alter_configs_request,
+    AlterConfigsRequest, DescribeConfigsRequest, DescribeConfigsResponse,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, alter_configs_request,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -27,7 +29,8 @@ const GROUP: i8 = 32;
 /// Operations in the protocol.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
-/// Config sources in the protocol for values set on the resource itself, as opposed to a default or a file.
+/// Config sources in the protocol for values set on the resource itself, as opposed to a default or
+/// a file.
 const DYNAMIC_TOPIC: i8 = 1;
 const DYNAMIC_BROKER: i8 = 2;
 
@@ -61,49 +64,79 @@ pub struct ConfigValue {
 }
 
 impl Admin {
-    /// Queries one broker, without retries, for the named properties of a resource (`None`: all). Unknown names are omitted.
+    /// Queries one broker, without retries, for the named properties of a resource (`None`: all).
+    /// Unknown names are omitted.
     ///
     /// # Errors
-    /// No response within the call timeout, the broker does not know the topic, or the resource is another broker.
+    /// No response within the call timeout, the broker does not know the topic, or the resource is
+    /// another broker.
     pub async fn configs_of(
         &self,
         broker: &HostPort,
         resource: &ConfigResource,
         names: Option<&[&str]>,
     ) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
-        read_configs(self.send(broker, &describe_request(resource, names)).await?).map_err(AttemptError::into_error)
+        read_configs(
+            self.send(broker, &describe_request(resource, names))
+                .await?,
+        )
+        .map_err(AttemptError::into_error)
     }
 
     /// Queries any broker for the named properties of a topic (`None`: all).
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if the topic does not exist; another error if no broker responded in time.
+    /// [`AdminError::Refused`] if the topic does not exist; another error if no broker responded in
+    /// time.
     pub(crate) async fn topic_configs(
         &self,
         topic: &TopicName,
         names: Option<&[&str]>,
     ) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
-        self.send_any(&describe_request(&ConfigResource::Topic(topic.clone()), names), read_configs).await
+        self.send_any(
+            &describe_request(&ConfigResource::Topic(topic.clone()), names),
+            read_configs,
+        )
+        .await
     }
 
     /// Changes properties of a topic, through any broker.
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if Kafka rejects the change; another error if no broker responded in time.
-    pub async fn alter_topic_configs(&self, topic: &TopicName, change: &ConfigChange) -> Result<(), AdminError> {
-        self.send_any(&alter_request(&ConfigResource::Topic(topic.clone()), change), read_altered).await
+    /// [`AdminError::Refused`] if Kafka rejects the change; another error if no broker responded in
+    /// time.
+    pub async fn alter_topic_configs(
+        &self,
+        topic: &TopicName,
+        change: &ConfigChange,
+    ) -> Result<(), AdminError> {
+        self.send_any(
+            &alter_request(&ConfigResource::Topic(topic.clone()), change),
+            read_altered,
+        )
+        .await
     }
 
     /// Changes properties of a broker at run time, through its own listener.
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if Kafka rejects the change, for example of a read-only property; another error if the broker did not
-    /// respond in time.
-    pub async fn alter_broker_configs(&self, broker: BrokerId, listener: &HostPort, change: &ConfigChange) -> Result<(), AdminError> {
+    /// [`AdminError::Refused`] if Kafka rejects the change, for example of a read-only property;
+    /// another error if the broker did not respond in time.
+    pub async fn alter_broker_configs(
+        &self,
+        broker: BrokerId,
+        listener: &HostPort,
+        change: &ConfigChange,
+    ) -> Result<(), AdminError> {
         let request = alter_request(&ConfigResource::Broker(broker), change);
         let deadline = self.clock.now() + self.retry_timeout;
         loop {
-            match self.send(listener, &request).await.map_err(AttemptError::from).and_then(read_altered) {
+            match self
+                .send(listener, &request)
+                .await
+                .map_err(AttemptError::from)
+                .and_then(read_altered)
+            {
                 Ok(()) => return Ok(()),
                 // The change is idempotent, so a retry is safe.
                 Err(failure) => self.pause_before_retry(failure, deadline).await?,
@@ -112,8 +145,13 @@ impl Admin {
     }
 
     /// Returns the error that an empty change of a broker's properties would, and changes nothing.
-    pub(crate) async fn validate_broker_change(&self, broker: BrokerId, listener: &HostPort) -> Result<(), AdminError> {
-        let request = alter_request(&ConfigResource::Broker(broker), &ConfigChange::default()).with_validate_only(true);
+    pub(crate) async fn validate_broker_change(
+        &self,
+        broker: BrokerId,
+        listener: &HostPort,
+    ) -> Result<(), AdminError> {
+        let request = alter_request(&ConfigResource::Broker(broker), &ConfigChange::default())
+            .with_validate_only(true);
         read_altered(self.send(listener, &request).await?).map_err(AttemptError::into_error)
     }
 
@@ -125,33 +163,56 @@ impl Admin {
     ) -> Result<BTreeMap<TopicName, Result<String, ErrorCode>>, AdminError> {
         let mut values = BTreeMap::new();
         for topics in topics.chunks(TOPICS_PER_REQUEST) {
-            let resources =
-                topics.iter().flat_map(|topic| describe_request(&ConfigResource::Topic(topic.clone()), Some(&[name])).resources);
+            let resources = topics.iter().flat_map(|topic| {
+                describe_request(&ConfigResource::Topic(topic.clone()), Some(&[name])).resources
+            });
             let request = DescribeConfigsRequest::default().with_resources(resources.collect());
-            for result in self.send_any(&request, |response| Ok(response.results)).await? {
-                let value = result.configs.iter().find(|config| config.name.as_str() == name).and_then(|config| config.value.as_ref());
-                let value = ErrorCode::from_wire(result.error_code).map(Err).or_else(|| value.map(|value| Ok(value.to_string())));
+            for result in self
+                .send_any(&request, |response| Ok(response.results))
+                .await?
+            {
+                let value = result
+                    .configs
+                    .iter()
+                    .find(|config| config.name.as_str() == name)
+                    .and_then(|config| config.value.as_ref());
+                let value = ErrorCode::from_wire(result.error_code)
+                    .map(Err)
+                    .or_else(|| value.map(|value| Ok(value.to_string())));
                 values.extend(value.map(|value| (result.resource_name.as_str().into(), value)));
             }
         }
         Ok(values)
     }
 
-    /// AlterConfigs replaces all properties, so it needs no DescribeConfigs ACL. A broker that denies it, or that has no configurations
-    /// for groups, has rejected every change by this user too.
+    /// AlterConfigs replaces all properties, so it needs no DescribeConfigs ACL. A broker that
+    /// denies it, or that has no configurations for groups, has rejected every change by this user
+    /// too.
     pub(crate) async fn remove_group_config(&self, group: &str) -> Result<(), AdminError> {
         const INVALID_REQUEST: ErrorCode = ErrorCode(42);
-        let resource = alter_configs_request::AlterConfigsResource::default().with_resource_type(GROUP).with_resource_name(text(group));
-        self.send_any(&AlterConfigsRequest::default().with_resources(vec![resource]), |response| {
-            response.responses.iter().try_for_each(|result| match ErrorCode(result.error_code) {
-                ErrorCode::GROUP_AUTHORIZATION_FAILED | INVALID_REQUEST => Ok(()),
-                _ => AttemptError::check("AlterConfigs", result.error_code, result.error_message.as_ref()),
-            })
-        })
+        let resource = alter_configs_request::AlterConfigsResource::default()
+            .with_resource_type(GROUP)
+            .with_resource_name(text(group));
+        self.send_any(
+            &AlterConfigsRequest::default().with_resources(vec![resource]),
+            |response| {
+                response.responses.iter().try_for_each(|result| {
+                    match ErrorCode(result.error_code) {
+                        ErrorCode::GROUP_AUTHORIZATION_FAILED | INVALID_REQUEST => Ok(()),
+                        _ => AttemptError::check(
+                            "AlterConfigs",
+                            result.error_code,
+                            result.error_message.as_ref(),
+                        ),
+                    }
+                })
+            },
+        )
         .await
     }
 
-    /// Undoes a change of a broker's properties. A broker that rejected the change can reject this too, and then has nothing to undo.
+    /// Undoes a change of a broker's properties. A broker that rejected the change can reject this
+    /// too, and then has nothing to undo.
     pub(crate) async fn restore_broker_configs(
         &self,
         broker: BrokerId,
@@ -162,10 +223,24 @@ impl Admin {
             Err(rejection @ AdminError::Refused { .. }) => rejection,
             other => return other,
         };
-        let names = Vec::from_iter(original.set.keys().chain(&original.unset).map(String::as_str));
-        let now = self.configs_of(listener, &ConfigResource::Broker(broker), Some(&names)).await?;
-        let own = |name: &str| now.get(name).filter(|value| value.is_own).map(|value| value.value.as_ref());
-        let is_restored = names.iter().all(|name| own(name) == original.set.get(*name).map(Some));
+        let names = Vec::from_iter(
+            original
+                .set
+                .keys()
+                .chain(&original.unset)
+                .map(String::as_str),
+        );
+        let now = self
+            .configs_of(listener, &ConfigResource::Broker(broker), Some(&names))
+            .await?;
+        let own = |name: &str| {
+            now.get(name)
+                .filter(|value| value.is_own)
+                .map(|value| value.value.as_ref())
+        };
+        let is_restored = names
+            .iter()
+            .all(|name| own(name) == original.set.get(*name).map(Some));
         if is_restored { Ok(()) } else { Err(rejection) }
     }
 }
@@ -173,38 +248,70 @@ impl Admin {
 fn describe_request(resource: &ConfigResource, names: Option<&[&str]>) -> DescribeConfigsRequest {
     let (kind, name) = wire_resource(resource);
     let keys = names.map(|names| names.iter().map(|name| text(name)).collect());
-    let described = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configuration_keys(keys);
+    let described = DescribeConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(name)
+        .with_configuration_keys(keys);
     DescribeConfigsRequest::default().with_resources(vec![described])
 }
 
-fn alter_request(resource: &ConfigResource, change: &ConfigChange) -> IncrementalAlterConfigsRequest {
-    let set = change.set.iter().map(|(name, value)| (name, SET, Some(text(value))));
+fn alter_request(
+    resource: &ConfigResource,
+    change: &ConfigChange,
+) -> IncrementalAlterConfigsRequest {
+    let set = change
+        .set
+        .iter()
+        .map(|(name, value)| (name, SET, Some(text(value))));
     let unset = change.unset.iter().map(|name| (name, DELETE, None));
     let configs = set.chain(unset).map(|(name, operation, value)| {
-        AlterableConfig::default().with_name(text(name)).with_config_operation(operation).with_value(value)
+        AlterableConfig::default()
+            .with_name(text(name))
+            .with_config_operation(operation)
+            .with_value(value)
     });
     let (kind, name) = wire_resource(resource);
-    let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configs(configs.collect());
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(name)
+        .with_configs(configs.collect());
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 fn read_altered(response: IncrementalAlterConfigsResponse) -> Result<(), AttemptError> {
     const API: &str = "IncrementalAlterConfigs";
     let Some(result) = response.responses.into_iter().next() else {
-        return Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "resource" }));
+        return Err(AttemptError::Transient(AdminError::Incomplete {
+            asked: API,
+            missing: "resource",
+        }));
     };
     AttemptError::check(API, result.error_code, result.error_message.as_ref())
 }
 
-fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, ConfigValue>, AttemptError> {
+fn read_configs(
+    response: DescribeConfigsResponse,
+) -> Result<BTreeMap<String, ConfigValue>, AttemptError> {
     const API: &str = "DescribeConfigs";
     let Some(result) = response.results.into_iter().next() else {
-        return Err(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "resource" }));
+        return Err(AttemptError::Fatal(AdminError::Incomplete {
+            asked: API,
+            missing: "resource",
+        }));
     };
     AttemptError::check(API, result.error_code, result.error_message.as_ref())?;
     let configs = result.configs.into_iter().map(|config| {
-        let value = config.value.filter(|_| !config.is_sensitive).map(|value| value.to_string());
-        (config.name.to_string(), ConfigValue { value, is_own: matches!(config.config_source, DYNAMIC_TOPIC | DYNAMIC_BROKER) })
+        let value = config
+            .value
+            .filter(|_| !config.is_sensitive)
+            .map(|value| value.to_string());
+        (
+            config.name.to_string(),
+            ConfigValue {
+                value,
+                is_own: matches!(config.config_source, DYNAMIC_TOPIC | DYNAMIC_BROKER),
+            },
+        )
     });
     Ok(configs.collect_tree())
 }

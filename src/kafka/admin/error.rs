@@ -24,13 +24,25 @@ pub enum AdminError {
         message: Option<String>,
     },
     /// The request failed for some topics and succeeded for the others.
-    #[error("{}", summarised("topic", failed.iter().map(|one| (one.topic.to_string(), one.code, one.message.as_deref()))))]
+    #[error(
+        "{}",
+        summarised(
+            "topic",
+            failed.iter().map(|one| (one.topic.to_string(), one.code, one.message.as_deref()))
+        )
+    )]
     Topics {
         /// The topics that failed, with their errors.
         failed: Vec<TopicFailure>,
     },
     /// The request failed for some partitions and succeeded for the others.
-    #[error("{}", summarised("partition", failed.iter().map(|one| (one.partition.to_string(), one.code, one.message.as_deref()))))]
+    #[error(
+        "{}",
+        summarised(
+            "partition",
+            failed.iter().map(|one| (one.partition.to_string(), one.code, one.message.as_deref()))
+        )
+    )]
     Partitions {
         /// The partitions that failed, with their errors.
         failed: Vec<PartitionFailure>,
@@ -44,7 +56,10 @@ pub enum AdminError {
         missing: &'static str,
     },
     /// A topic that was only to be validated exists now.
-    #[error("the cluster ignored `validateOnly` and created the topic {topic}; delete it, because chaos could not: {source}")]
+    #[error(
+        "the cluster ignored `validateOnly` and created the topic {topic}; delete it, because \
+         chaos could not: {source}"
+    )]
     CreatedByValidation {
         /// The topic.
         topic: TopicName,
@@ -52,7 +67,11 @@ pub enum AdminError {
         source: Box<Self>,
     },
     /// A server belongs to another cluster than the client.
-    #[error("the response comes from the cluster {}, not from {}", found.escape_debug(), expected.escape_debug())]
+    #[error(
+        "the response comes from the cluster {}, not from {}",
+        found.escape_debug(),
+        expected.escape_debug()
+    )]
     OtherCluster {
         /// The server's cluster ID.
         found: String,
@@ -73,8 +92,8 @@ impl AdminError {
         self.code().is_some_and(ErrorCode::is_authorization)
     }
 
-    /// The error code of the request, or the one shared by all failed topics or partitions. `None` if no broker responded or the codes
-    /// differ.
+    /// The error code of the request, or the one shared by all failed topics or partitions. `None`
+    /// if no broker responded or the codes differ.
     pub(crate) fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Refused { code, .. } => Some(*code),
@@ -119,7 +138,10 @@ pub struct TopicFailure {
 const LISTED_MAX: usize = 3;
 
 /// Each error code once, with the first of its messages, which often differ only in the name.
-fn summarised<'a>(noun: &str, failures: impl Iterator<Item = (String, ErrorCode, Option<&'a str>)>) -> String {
+fn summarised<'a>(
+    noun: &str,
+    failures: impl Iterator<Item = (String, ErrorCode, Option<&'a str>)>,
+) -> String {
     let mut errors: Vec<(ErrorCode, Option<&str>, Vec<String>)> = Vec::new();
     for (name, code, message) in failures {
         match errors.iter_mut().find(|(known, ..)| *known == code) {
@@ -134,11 +156,17 @@ fn summarised<'a>(noun: &str, failures: impl Iterator<Item = (String, ErrorCode,
         if more > 0 {
             names.push(format!("{} more", grouped(more as u64)));
         }
-        format!("{noun}{plural} {}: {code}{}", listed(&names), reported(message))
+        format!(
+            "{noun}{plural} {}: {code}{}",
+            listed(&names),
+            reported(message)
+        )
     };
     joined(errors.into_iter().map(describe), "; ")
 }
 
 fn reported(message: Option<&str>) -> String {
-    message.filter(|text| !text.is_empty()).map_or_else(String::new, |text| format!(": {}", Masked::new(text)))
+    message
+        .filter(|text| !text.is_empty())
+        .map_or_else(String::new, |text| format!(": {}", Masked::new(text)))
 }

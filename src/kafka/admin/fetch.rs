@@ -55,7 +55,8 @@ pub(crate) struct Fetched {
     pub(crate) log_start_offset: i64,
     /// First offset that consumers cannot read yet.
     pub(crate) high_watermark: i64,
-    /// Record batches. The first may begin before the requested offset, and the last may be truncated.
+    /// Record batches. The first may begin before the requested offset, and the last may be
+    /// truncated.
     pub(crate) records: Bytes,
 }
 
@@ -71,7 +72,8 @@ pub(crate) struct Divergence {
 /// A fetch position that the leader validates against its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FetchPosition {
-    /// It identifies the topic if the broker's Fetch version has no topic IDs, or if the ID is [`NO_TOPIC_ID`].
+    /// It identifies the topic if the broker's Fetch version has no topic IDs, or if the ID is
+    /// [`NO_TOPIC_ID`].
     pub(crate) name: TopicName,
     pub(crate) from: FetchFrom,
     /// The leader epoch of the last batch read. `None` skips the validation.
@@ -86,27 +88,56 @@ pub(crate) struct FetchedBatches {
 }
 
 impl Caller {
-    /// Fetches from all these partitions in one request and returns the results in the same order. A partition that is missing from the
-    /// response gets an error code. Under a quota, it waits.
+    /// Fetches from all these partitions in one request and returns the results in the same order.
+    /// A partition that is missing from the response gets an error code. Under a quota, it waits.
     ///
     /// # Errors
     /// No response, or a top-level error code.
     #[cfg(test)]
-    pub(crate) async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
-        let positions: Vec<_> = from.iter().map(|from| FetchPosition { name: "".into(), from: *from, last_epoch: None }).collect();
-        let response = self.send_within_quota(&request(&positions, bounds, false), version_max(&positions)).await?;
-        Ok(read(response, &positions).map_err(AttemptError::into_error)?.into_iter().map(|(fetched, _)| fetched).collect())
+    pub(crate) async fn fetch(
+        &mut self,
+        from: &[FetchFrom],
+        bounds: FetchBounds,
+    ) -> Result<Vec<Fetched>, AdminError> {
+        let positions: Vec<_> = from
+            .iter()
+            .map(|from| FetchPosition {
+                name: "".into(),
+                from: *from,
+                last_epoch: None,
+            })
+            .collect();
+        let response = self
+            .send_within_quota(&request(&positions, bounds, false), version_max(&positions))
+            .await?;
+        Ok(read(response, &positions)
+            .map_err(AttemptError::into_error)?
+            .into_iter()
+            .map(|(fetched, _)| fetched)
+            .collect())
     }
 
-    /// Waits for each throttle time, and repeats a request that the quota has left without partitions.
-    async fn send_within_quota(&mut self, request: &FetchRequest, version_max: i16) -> Result<FetchResponse, AdminError> {
+    /// Waits for each throttle time, and repeats a request that the quota has left without
+    /// partitions.
+    async fn send_within_quota(
+        &mut self,
+        request: &FetchRequest,
+        version_max: i16,
+    ) -> Result<FetchResponse, AdminError> {
         let mut waited = Duration::ZERO;
         loop {
             let response = self.send_up_to(request, version_max).await?;
             waited += throttle_time(&response);
             if waited > THROTTLE_MAX {
-                let message = Some(format!("a quota allows no records within {} s", THROTTLE_MAX.as_secs()));
-                return Err(AdminError::Refused { asked: "Fetch", code: ErrorCode::THROTTLING_QUOTA_EXCEEDED, message });
+                let message = Some(format!(
+                    "a quota allows no records within {} s",
+                    THROTTLE_MAX.as_secs()
+                ));
+                return Err(AdminError::Refused {
+                    asked: "Fetch",
+                    code: ErrorCode::THROTTLING_QUOTA_EXCEEDED,
+                    message,
+                });
             }
             if response.throttle_time_ms > 0 {
                 tokio::time::sleep(throttle_time(&response)).await;
@@ -117,8 +148,9 @@ impl Caller {
         }
     }
 
-    /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was truncated below its position returns a
-    /// divergence. The caller must wait for the returned throttle time. Over a quota, there are no results.
+    /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was
+    /// truncated below its position returns a divergence. The caller must wait for the returned
+    /// throttle time. Over a quota, there are no results.
     pub(crate) async fn fetch_at_least(
         &mut self,
         min_bytes: i32,
@@ -135,10 +167,14 @@ impl Caller {
         if is_over_quota(&response) {
             return Ok((Vec::new(), throttle));
         }
-        Ok((read(response, from).map_err(AttemptError::into_error)?, throttle))
+        Ok((
+            read(response, from).map_err(AttemptError::into_error)?,
+            throttle,
+        ))
     }
 
-    /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.
+    /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the
+    /// partition is an error here.
     pub(crate) async fn fetch_one(
         &mut self,
         from: &FetchPosition,
@@ -146,20 +182,55 @@ impl Caller {
         is_committed: bool,
     ) -> Result<FetchedBatches, AdminError> {
         let from = std::slice::from_ref(from);
-        let response =
-            self.send_within_quota(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
-        AttemptError::check("Fetch", response.error_code, None).map_err(AttemptError::into_error)?;
-        let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
-        let partition = partition.ok_or(AdminError::Incomplete { asked: "Fetch", missing: "partition" })?;
-        AttemptError::check("Fetch", partition.error_code, None).map_err(AttemptError::into_error)?;
-        let aborted = partition.aborted_transactions.iter().flatten().map(|of| (of.first_offset, of.producer_id.0)).collect();
-        Ok(FetchedBatches { log: partition.records.unwrap_or_default(), aborted })
+        let response = self
+            .send_within_quota(
+                &request(from, bounds, false).with_isolation_level(is_committed.into()),
+                version_max(from),
+            )
+            .await?;
+        AttemptError::check("Fetch", response.error_code, None)
+            .map_err(AttemptError::into_error)?;
+        let partition = response
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions)
+            .next();
+        let partition = partition.ok_or(AdminError::Incomplete {
+            asked: "Fetch",
+            missing: "partition",
+        })?;
+        AttemptError::check("Fetch", partition.error_code, None)
+            .map_err(AttemptError::into_error)?;
+        let aborted = partition
+            .aborted_transactions
+            .iter()
+            .flatten()
+            .map(|of| (of.first_offset, of.producer_id.0))
+            .collect();
+        Ok(FetchedBatches {
+            log: partition.records.unwrap_or_default(),
+            aborted,
+        })
     }
 
-    pub(crate) async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
-        let offset = self.ends(end, &[(partition.clone(), None)]).await?.remove(partition);
-        let offset = offset.ok_or(AdminError::Incomplete { asked: "ListOffsets", missing: "partition" })?;
-        offset.map_err(|code| AdminError::Refused { asked: "ListOffsets", code, message: None })
+    pub(crate) async fn end_of(
+        &mut self,
+        end: End,
+        partition: &TopicPartition,
+    ) -> Result<i64, AdminError> {
+        let offset = self
+            .ends(end, &[(partition.clone(), None)])
+            .await?
+            .remove(partition);
+        let offset = offset.ok_or(AdminError::Incomplete {
+            asked: "ListOffsets",
+            missing: "partition",
+        })?;
+        offset.map_err(|code| AdminError::Refused {
+            asked: "ListOffsets",
+            code,
+            message: None,
+        })
     }
 }
 
@@ -167,28 +238,47 @@ fn throttle_time(response: &FetchResponse) -> Duration {
     Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0))
 }
 
-/// A broker sends a client that is over its quota a throttle time in place of the partitions (KIP-219).
+/// A broker sends a client that is over its quota a throttle time in place of the partitions
+/// (KIP-219).
 fn is_over_quota(response: &FetchResponse) -> bool {
     response.throttle_time_ms > 0 && response.error_code == 0 && response.responses.is_empty()
 }
 
 fn version_max(from: &[FetchPosition]) -> i16 {
-    if from.iter().any(|position| position.from.topic == NO_TOPIC_ID) { LAST_BY_NAME } else { i16::MAX }
+    if from
+        .iter()
+        .any(|position| position.from.topic == NO_TOPIC_ID)
+    {
+        LAST_BY_NAME
+    } else {
+        i16::MAX
+    }
 }
 
 fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for FetchPosition { name, from: wanted, last_epoch } in from {
+    for FetchPosition {
+        name,
+        from: wanted,
+        last_epoch,
+    } in from
+    {
         let partition = FetchPartition::default()
             .with_partition(wanted.partition.0)
             .with_current_leader_epoch(wanted.leader_epoch.map_or(-1, |epoch| epoch.0))
             .with_fetch_offset(wanted.offset)
             .with_last_fetched_epoch(last_epoch.filter(|_| validates).map_or(-1, |epoch| epoch.0))
             .with_partition_max_bytes(bounds.partition_bytes);
-        match topics.last_mut().filter(|topic| topic.topic_id == wanted.topic.0 && topic.topic.as_str() == name.as_str()) {
+        match topics.last_mut().filter(|topic| {
+            topic.topic_id == wanted.topic.0 && topic.topic.as_str() == name.as_str()
+        }) {
             Some(topic) => topic.partitions.push(partition),
-            None => topics
-                .push(FetchTopic::default().with_topic(wire_name(name)).with_topic_id(wanted.topic.0).with_partitions(vec![partition])),
+            None => topics.push(
+                FetchTopic::default()
+                    .with_topic(wire_name(name))
+                    .with_topic_id(wanted.topic.0)
+                    .with_partitions(vec![partition]),
+            ),
         }
     }
     FetchRequest::default()
@@ -198,7 +288,10 @@ fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> Fetc
         .with_topics(topics)
 }
 
-fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched, Option<Divergence>)>, AttemptError> {
+fn read(
+    response: FetchResponse,
+    from: &[FetchPosition],
+) -> Result<Vec<(Fetched, Option<Divergence>)>, AttemptError> {
     AttemptError::check("Fetch", response.error_code, None)?;
     let mut results: HashMap<(Uuid, TopicName, i32), _> = HashMap::new();
     // A response has the ID of a topic or its name, and the default for the other.
@@ -212,16 +305,31 @@ fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched,
                 records: partition.records.unwrap_or_default(),
             };
             let diverging = partition.diverging_epoch;
-            let divergence =
-                (diverging.end_offset >= 0).then_some(Divergence { epoch: LeaderEpoch(diverging.epoch), end_offset: diverging.end_offset });
-            results.insert((topic.topic_id, name.clone(), partition.partition_index), (fetched, divergence));
+            let divergence = (diverging.end_offset >= 0).then_some(Divergence {
+                epoch: LeaderEpoch(diverging.epoch),
+                end_offset: diverging.end_offset,
+            });
+            results.insert(
+                (topic.topic_id, name.clone(), partition.partition_index),
+                (fetched, divergence),
+            );
         }
     }
-    let missing = || (Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() }, None);
+    let missing = || {
+        (
+            Fetched {
+                error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
+                ..Fetched::default()
+            },
+            None,
+        )
+    };
     let no_name = TopicName::from("");
     let take = |FetchPosition { name, from, .. }: &FetchPosition| {
         let by_id = results.remove(&(from.topic.0, no_name.clone(), from.partition.0));
-        by_id.or_else(|| results.remove(&(Uuid::nil(), name.clone(), from.partition.0))).unwrap_or_else(missing)
+        by_id
+            .or_else(|| results.remove(&(Uuid::nil(), name.clone(), from.partition.0)))
+            .unwrap_or_else(missing)
     };
     Ok(from.iter().map(take).collect())
 }
@@ -243,24 +351,72 @@ mod tests {
         let mut fetches = 0;
         let handler = move |call: Call| {
             if call.api == ApiKey::ApiVersions {
-                return call.negotiate(&api_versions(&[(ApiKey::ApiVersions, 0, 4), (ApiKey::Fetch, 4, 12)]));
+                return call.negotiate(&api_versions(&[
+                    (ApiKey::ApiVersions, 0, 4),
+                    (ApiKey::Fetch, 4, 12),
+                ]));
             }
-            assert_eq!(call.request::<FetchRequest>().topics[0].partitions[0].fetch_offset, 7);
+            assert_eq!(
+                call.request::<FetchRequest>().topics[0].partitions[0].fetch_offset,
+                7
+            );
             fetches += 1;
-            let topic = FetchableTopicResponse::default().with_partitions(vec![PartitionData::default().with_records(Some("log".into()))]);
+            let topic = FetchableTopicResponse::default().with_partitions(vec![
+                PartitionData::default().with_records(Some("log".into())),
+            ]);
             let response = FetchResponse::default();
-            call.reply(&if fetches == 4 { response.with_responses(vec![topic]) } else { response.with_throttle_time_ms(20_000) })
+            call.reply(&if fetches == 4 {
+                response.with_responses(vec![topic])
+            } else {
+                response.with_throttle_time_ms(20_000)
+            })
         };
         let broker = Listener::start(0, move || handler).await;
         let clock = Clock::real();
-        let mut caller = Caller::new(broker.address.into(), "test", Duration::from_secs(5), clock.clone(), Default::default());
-        let from = FetchFrom { topic: NO_TOPIC_ID, partition: PartitionIndex(0), leader_epoch: None, offset: 7 };
-        let position = [FetchPosition { name: "t".into(), from, last_epoch: None }];
-        let bounds = FetchBounds { partition_bytes: 9, bytes: 9, wait: Duration::ZERO };
-        assert_eq!(caller.fetch_at_least(1, &position, bounds).await.unwrap(), (Vec::new(), Duration::from_secs(20)));
+        let mut caller = Caller::new(
+            broker.address.into(),
+            "test",
+            Duration::from_secs(5),
+            clock.clone(),
+            Default::default(),
+        );
+        let from = FetchFrom {
+            topic: NO_TOPIC_ID,
+            partition: PartitionIndex(0),
+            leader_epoch: None,
+            offset: 7,
+        };
+        let position = [FetchPosition {
+            name: "t".into(),
+            from,
+            last_epoch: None,
+        }];
+        let bounds = FetchBounds {
+            partition_bytes: 9,
+            bytes: 9,
+            wait: Duration::ZERO,
+        };
+        assert_eq!(
+            caller.fetch_at_least(1, &position, bounds).await.unwrap(),
+            (Vec::new(), Duration::from_secs(20))
+        );
         let began = clock.now();
-        assert_eq!(caller.fetch_one(&position[0], bounds, true).await.unwrap().log, "log");
+        assert_eq!(
+            caller
+                .fetch_one(&position[0], bounds, true)
+                .await
+                .unwrap()
+                .log,
+            "log"
+        );
         assert!(clock.now().since(began) >= Duration::from_secs(40));
-        assert_eq!(caller.fetch_one(&position[0], bounds, true).await.unwrap_err().code(), Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED));
+        assert_eq!(
+            caller
+                .fetch_one(&position[0], bounds, true)
+                .await
+                .unwrap_err()
+                .code(),
+            Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED)
+        );
     }
 }

@@ -1,10 +1,12 @@
 //! An admin client: manages topics, leaders and configuration, and queries brokers' metadata.
 //!
-//! Changes go to any broker that responds (in KRaft it forwards them to the active controller), or else to the controller that it names.
-//! They are retried within [`Admin::with_retry_timeout`] while the controller moves or a broker is down.
+//! Changes go to any broker that responds (in KRaft it forwards them to the active controller), or
+//! else to the controller that it names. They are retried within [`Admin::with_retry_timeout`]
+//! while the controller moves or a broker is down.
 //!
-//! Queries of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`], [`Admin::quorum_of`], [`Admin::ends_of`], [`Admin::served_by`],
-//! [`Admin::eligible_of`], [`Admin::configs_of`], [`Admin::reassigning`], [`Admin::api_versions`]) are not retried, so that probes see the
+//! Queries of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`], [`Admin::quorum_of`],
+//! [`Admin::ends_of`], [`Admin::served_by`], [`Admin::eligible_of`], [`Admin::configs_of`],
+//! [`Admin::reassigning`], [`Admin::api_versions`]) are not retried, so that probes see the
 //! failure. A [`Caller`] keeps a connection to one listener.
 
 mod acls;
@@ -64,7 +66,9 @@ pub(crate) use requester::{MetadataQuery, MetadataRequester, ResponseCounts};
 pub use topics::NewTopic;
 pub(crate) use topics::THROTTLE_MAX;
 pub(crate) use validation::ValidatedTopics;
-pub(crate) use view::{BrokerView, ClusterDescription, EligibleReplicas, QuorumView, ReplicaView, TopicView};
+pub(crate) use view::{
+    BrokerView, ClusterDescription, EligibleReplicas, QuorumView, ReplicaView, TopicView,
+};
 pub use view::{ClusterView, PartitionView};
 
 use self::attempts::Attempts;
@@ -98,7 +102,8 @@ pub struct Admin {
     cluster_id: Option<String>,
     /// Index of the bootstrap address that responded last.
     preferred: AtomicUsize,
-    /// The sum of the throttle times that it has waited for, or is waiting for, before changing topics.
+    /// The sum of the throttle times that it has waited for, or is waiting for, before changing
+    /// topics.
     throttled_ms: AtomicU64,
     idle: Mutex<HashMap<HostPort, Vec<Rpc>>>,
 }
@@ -109,8 +114,8 @@ enum AttemptError {
 }
 
 impl Admin {
-    /// Creates a client with these bootstrap brokers. Give it its own client id (`chaos-admin`, `chaos-probe`), so that its requests can be
-    /// distinguished from producers' in request logs.
+    /// Creates a client with these bootstrap brokers. Give it its own client id (`chaos-admin`,
+    /// `chaos-probe`), so that its requests can be distinguished from producers' in request logs.
     #[must_use]
     pub fn new(bootstrap: Vec<HostPort>, client: impl Into<Identity>, clock: Clock) -> Self {
         Self {
@@ -141,7 +146,8 @@ impl Admin {
         self
     }
 
-    /// Makes [`Admin::metadata`] skip the servers of other clusters. A broker that has left may have passed its address on to one.
+    /// Makes [`Admin::metadata`] skip the servers of other clusters. A broker that has left may
+    /// have passed its address on to one.
     pub(crate) fn in_cluster(mut self, cluster_id: &str) -> Self {
         self.cluster_id = Some(cluster_id.to_owned());
         self
@@ -153,8 +159,13 @@ impl Admin {
         self
     }
 
-    /// Sends one request to one broker. A pooled connection that turns out to be closed is replaced, because the broker may be up again.
-    pub(crate) async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+    /// Sends one request to one broker. A pooled connection that turns out to be closed is
+    /// replaced, because the broker may be up again.
+    pub(crate) async fn send<R: Request>(
+        &self,
+        broker: &HostPort,
+        request: &R,
+    ) -> Result<R::Response, RpcError> {
         if let Some(mut pooled) = self.take_idle(broker) {
             match pooled.call(request, self.call_timeout).await {
                 Err(RpcError::Closed { .. }) => {}
@@ -167,7 +178,11 @@ impl Admin {
     }
 
     /// Sends one request over a new connection, for requests that must not be resent silently.
-    async fn send_fresh<R: Request>(&self, broker: &HostPort, of_version: impl FnOnce(i16) -> R) -> Result<R::Response, RpcError> {
+    async fn send_fresh<R: Request>(
+        &self,
+        broker: &HostPort,
+        of_version: impl FnOnce(i16) -> R,
+    ) -> Result<R::Response, RpcError> {
         let mut rpc = self.connect(broker).await?;
         let request = of_version(rpc.highest_version::<R>()?);
         rpc.call(&request, self.call_timeout).await
@@ -184,14 +199,31 @@ impl Admin {
     }
 
     async fn connect(&self, broker: &HostPort) -> Result<Rpc, RpcError> {
-        Rpc::connect(broker, &self.identity, self.call_timeout, &self.clock, &self.traffic).await
+        Rpc::connect(
+            broker,
+            &self.identity,
+            self.call_timeout,
+            &self.clock,
+            &self.traffic,
+        )
+        .await
     }
 
-    /// Tries the bootstrap brokers in turn until `read` accepts a response, the retry timeout expires or a failure is final.
-    async fn send_any<R: Request, T>(&self, request: &R, read: impl Fn(R::Response) -> Result<T, AttemptError>) -> Result<T, AdminError> {
+    /// Tries the bootstrap brokers in turn until `read` accepts a response, the retry timeout
+    /// expires or a failure is final.
+    async fn send_any<R: Request, T>(
+        &self,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<T, AttemptError>,
+    ) -> Result<T, AdminError> {
         let mut attempts = Attempts::new(self, self.retry_timeout)?;
         loop {
-            match self.send(attempts.broker(), request).await.map_err(AttemptError::from).and_then(&read) {
+            match self
+                .send(attempts.broker(), request)
+                .await
+                .map_err(AttemptError::from)
+                .and_then(&read)
+            {
                 Ok(response) => {
                     attempts.prefer_current();
                     return Ok(response);
@@ -201,7 +233,12 @@ impl Admin {
         }
     }
 
-    fn finish<T>(&self, broker: &HostPort, mut rpc: Rpc, outcome: Result<T, RpcError>) -> Result<T, RpcError> {
+    fn finish<T>(
+        &self,
+        broker: &HostPort,
+        mut rpc: Rpc,
+        outcome: Result<T, RpcError>,
+    ) -> Result<T, RpcError> {
         if rpc.is_usable() {
             let mut idle = self.idle.lock();
             let pooled = idle.entry(broker.clone()).or_default();
@@ -219,7 +256,11 @@ impl Admin {
     }
 
     /// Waits before a retry, or returns the error if there will be none.
-    async fn pause_before_retry(&self, failure: AttemptError, deadline: Moment) -> Result<(), AdminError> {
+    async fn pause_before_retry(
+        &self,
+        failure: AttemptError,
+        deadline: Moment,
+    ) -> Result<(), AdminError> {
         match failure {
             AttemptError::Transient(_) if self.clock.now() + RETRY_BACKOFF < deadline => {
                 tokio::time::sleep(RETRY_BACKOFF).await;
@@ -235,8 +276,11 @@ impl From<RpcError> for AttemptError {
         match error {
             RpcError::Unsendable { .. } => Self::Fatal(error.into()),
             // A retry with the same password would fail again.
-            RpcError::Handshake { ref source, .. } if source.is_authentication() => Self::Fatal(error.into()),
-            // Includes `Unsupported`: another broker of a mixed-version cluster may support the request.
+            RpcError::Handshake { ref source, .. } if source.is_authentication() => {
+                Self::Fatal(error.into())
+            }
+            // Includes `Unsupported`: another broker of a mixed-version cluster may support the
+            // request.
             other => Self::Transient(other.into()),
         }
     }
@@ -244,7 +288,11 @@ impl From<RpcError> for AttemptError {
 
 /// Whether the error is transient: the controller is moving, overloaded or unreachable.
 fn is_transient(code: ErrorCode) -> bool {
-    matches!(code, ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION)
-        // BROKER_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_CONTROLLER, THROTTLING_QUOTA_EXCEEDED
+    matches!(
+        code,
+        ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION
+    )
+        // BROKER_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE,
+        // NOT_CONTROLLER, THROTTLING_QUOTA_EXCEEDED
         || matches!(code.0, 8 | 14 | 15 | 41 | 89)
 }

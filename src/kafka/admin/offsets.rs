@@ -15,7 +15,8 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 /// Replica id of a consumer, which sees offsets only up to the high watermark.
 const CONSUMER: WireBrokerId = WireBrokerId(-1);
-/// Replica id that Kafka reserves for debugging. It sees the whole log without counting as a follower.
+/// Replica id that Kafka reserves for debugging. It sees the whole log without counting as a
+/// follower.
 const DEBUGGING: WireBrokerId = WireBrokerId(-2);
 /// Skips the leader epoch check.
 const ANY_EPOCH: i32 = -1;
@@ -27,8 +28,8 @@ pub enum End {
     Start,
     /// The first offset that consumers cannot read yet. Only the leader reports it.
     HighWatermark,
-    /// The log end offset of the broker's own replica. Followers report it too if the requested epoch matches or is absent (Kafka:
-    /// `Partition.getLocalLog`).
+    /// The log end offset of the broker's own replica. Followers report it too if the requested
+    /// epoch matches or is absent (Kafka: `Partition.getLocalLog`).
     LogEnd,
 }
 
@@ -36,27 +37,46 @@ pub enum End {
 pub(crate) type InEpoch = (TopicPartition, Option<LeaderEpoch>);
 
 impl Admin {
-    /// The last stable offsets: where `read_committed` consumers must stop. Partitions with an error are left out.
+    /// The last stable offsets: where `read_committed` consumers must stop. Partitions with an
+    /// error are left out.
     pub(crate) async fn stable_ends_of(
         &self,
         broker: &HostPort,
         partitions: &[InEpoch],
     ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-        let ends = read_ends(self.send(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
-        Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
+        let ends = read_ends(
+            self.send(
+                broker,
+                &ends_request(End::HighWatermark, partitions).with_isolation_level(1),
+            )
+            .await?,
+        );
+        Ok(ends
+            .into_iter()
+            .filter_map(|(partition, end)| Some((partition, end.ok()?)))
+            .collect_tree())
     }
 
-    /// Queries one broker, without retries, for the given end of these partitions. Partitions without an offset are omitted.
+    /// Queries one broker, without retries, for the given end of these partitions. Partitions
+    /// without an offset are omitted.
     ///
     /// # Errors
     /// No response within the call timeout.
-    pub async fn ends_of(&self, broker: &HostPort, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    pub async fn ends_of(
+        &self,
+        broker: &HostPort,
+        end: End,
+        partitions: &[InEpoch],
+    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let results = self.ends_or_codes(broker, end, partitions).await?;
-        Ok(results.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect_tree())
+        Ok(results
+            .into_iter()
+            .filter_map(|(partition, end)| Some((partition, end.ok()?)))
+            .collect_tree())
     }
 
-    /// Checks, without retries, whether one broker serves these partitions in these epochs. Returns the high watermark or error code of
-    /// each partition in the response.
+    /// Checks, without retries, whether one broker serves these partitions in these epochs. Returns
+    /// the high watermark or error code of each partition in the response.
     ///
     /// # Errors
     /// No response within the call timeout.
@@ -65,7 +85,8 @@ impl Admin {
         broker: &HostPort,
         partitions: &[InEpoch],
     ) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
-        self.ends_or_codes(broker, End::HighWatermark, partitions).await
+        self.ends_or_codes(broker, End::HighWatermark, partitions)
+            .await
     }
 
     async fn ends_or_codes(
@@ -77,7 +98,9 @@ impl Admin {
         if partitions.is_empty() {
             return Ok(BTreeMap::new());
         }
-        Ok(read_ends(self.send(broker, &ends_request(end, partitions)).await?))
+        Ok(read_ends(
+            self.send(broker, &ends_request(end, partitions)).await?,
+        ))
     }
 }
 
@@ -90,7 +113,11 @@ pub(super) fn ends_request(end: End, partitions: &[InEpoch]) -> ListOffsetsReque
             .with_timestamp(if end == End::Start { EARLIEST } else { LATEST });
         topics.entry(&partition.topic).or_default().push(requested);
     }
-    let topic = |(name, partitions)| ListOffsetsTopic::default().with_name(wire_name(name)).with_partitions(partitions);
+    let topic = |(name, partitions)| {
+        ListOffsetsTopic::default()
+            .with_name(wire_name(name))
+            .with_partitions(partitions)
+    };
     ListOffsetsRequest::default()
         .with_replica_id(match end {
             End::Start | End::HighWatermark => CONSUMER,
@@ -99,12 +126,17 @@ pub(super) fn ends_request(end: End, partitions: &[InEpoch]) -> ListOffsetsReque
         .with_topics(topics.into_iter().map(topic).collect())
 }
 
-pub(super) fn read_ends(response: ListOffsetsResponse) -> BTreeMap<TopicPartition, Result<i64, ErrorCode>> {
+pub(super) fn read_ends(
+    response: ListOffsetsResponse,
+) -> BTreeMap<TopicPartition, Result<i64, ErrorCode>> {
     let mut ends = BTreeMap::new();
     for topic in response.topics {
         let name = TopicName::from(topic.name.as_str());
         for result in topic.partitions {
-            let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(result.partition_index) };
+            let partition = TopicPartition {
+                topic: name.clone(),
+                partition: PartitionIndex(result.partition_index),
+            };
             match ErrorCode::from_wire(result.error_code) {
                 Some(code) => ends.insert(partition, Err(code)),
                 None if result.offset >= 0 => ends.insert(partition, Ok(result.offset)),

@@ -1,11 +1,14 @@
 //! Leader elections and partition reassignments. Any broker forwards them to the active controller.
 
-use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId as WireBrokerId, ElectLeadersRequest,
-    ElectLeadersResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
+    BrokerId as WireBrokerId, ElectLeadersRequest, ElectLeadersResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 
@@ -38,35 +41,54 @@ trait PartitionOperation: Sync {
     const API: &'static str;
     const ALREADY_APPLIED: Option<ErrorCode>;
 
-    fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Message;
+    fn request(
+        &self,
+        topic: &TopicName,
+        partitions: &[PartitionIndex],
+        timeout_ms: i32,
+    ) -> Self::Message;
     /// The results, or the error of the whole request.
-    fn results(response: <Self::Message as Request>::Response) -> Result<Vec<PartitionOutcome>, AttemptError>;
+    fn results(
+        response: <Self::Message as Request>::Response,
+    ) -> Result<Vec<PartitionOutcome>, AttemptError>;
 }
 
 impl Admin {
-    /// Elects leaders for these partitions. Returns those whose leader changed; the others needed no election.
+    /// Elects leaders for these partitions. Returns those whose leader changed; the others needed
+    /// no election.
     ///
     /// # Errors
-    /// [`AdminError::Partitions`] for partitions without a suitable candidate; another error if no broker responded in time.
+    /// [`AdminError::Partitions`] for partitions without a suitable candidate; another error if no
+    /// broker responded in time.
     pub(crate) async fn elect_leaders(
         &self,
         election: Election,
         topic: &TopicName,
         partitions: &[PartitionIndex],
     ) -> Result<Vec<PartitionIndex>, AdminError> {
-        self.change_partitions(&election, topic, partitions.to_vec()).await
+        self.change_partitions(&election, topic, partitions.to_vec())
+            .await
     }
 
-    /// Reassigns partitions to these replicas. Returns once the controller has accepted the request, before the data has moved.
+    /// Reassigns partitions to these replicas. Returns once the controller has accepted the
+    /// request, before the data has moved.
     ///
     /// # Errors
-    /// [`AdminError::Partitions`] for partitions that Kafka rejects; another error if no broker responded in time.
-    pub async fn reassign(&self, topic: &TopicName, replicas: &[Replicas]) -> Result<(), AdminError> {
+    /// [`AdminError::Partitions`] for partitions that Kafka rejects; another error if no broker
+    /// responded in time.
+    pub async fn reassign(
+        &self,
+        topic: &TopicName,
+        replicas: &[Replicas],
+    ) -> Result<(), AdminError> {
         let partitions = replicas.iter().map(|(partition, _)| *partition).collect();
-        self.change_partitions(replicas, topic, partitions).await.map(|_| ())
+        self.change_partitions(replicas, topic, partitions)
+            .await
+            .map(|_| ())
     }
 
-    /// The partitions that are being reassigned. Queries this broker without retries; it forwards the request to the controller.
+    /// The partitions that are being reassigned. Queries this broker without retries; it forwards
+    /// the request to the controller.
     ///
     /// # Errors
     /// No response within the call timeout, or the broker did not reach the active controller.
@@ -79,20 +101,37 @@ impl Admin {
         let requested = ListPartitionReassignmentsTopics::default()
             .with_name(wire_name(topic))
             .with_partition_indexes(partitions.iter().map(|partition| partition.0).collect());
-        let request =
-            ListPartitionReassignmentsRequest::default().with_topics(Some(vec![requested])).with_timeout_ms(to_wire_ms(self.call_timeout));
-        let ongoing = read_ongoing(self.send(broker, &request).await?).map_err(AttemptError::into_error)?;
-        Ok(ongoing.into_iter().map(|(partition, _)| partition.partition).collect())
+        let request = ListPartitionReassignmentsRequest::default()
+            .with_topics(Some(vec![requested]))
+            .with_timeout_ms(to_wire_ms(self.call_timeout));
+        let ongoing =
+            read_ongoing(self.send(broker, &request).await?).map_err(AttemptError::into_error)?;
+        Ok(ongoing
+            .into_iter()
+            .map(|(partition, _)| partition.partition)
+            .collect())
     }
 
     /// The replicas that all running reassignments are adding.
-    pub(crate) async fn adding_replicas(&self) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
-        let request = ListPartitionReassignmentsRequest::default().with_topics(None).with_timeout_ms(to_wire_ms(self.call_timeout));
+    pub(crate) async fn adding_replicas(
+        &self,
+    ) -> Result<Vec<(TopicPartition, BrokerId)>, AdminError> {
+        let request = ListPartitionReassignmentsRequest::default()
+            .with_topics(None)
+            .with_timeout_ms(to_wire_ms(self.call_timeout));
         let ongoing = self.send_any(&request, read_ongoing).await?;
-        Ok(ongoing.iter().flat_map(|(partition, adding)| adding.iter().map(|replica| (partition.clone(), BrokerId(replica.0)))).collect())
+        Ok(ongoing
+            .iter()
+            .flat_map(|(partition, adding)| {
+                adding
+                    .iter()
+                    .map(|replica| (partition.clone(), BrokerId(replica.0)))
+            })
+            .collect())
     }
 
-    /// Retries until every partition has a final result or the retry timeout expires. Returns the changed partitions.
+    /// Retries until every partition has a final result or the retry timeout expires. Returns the
+    /// changed partitions.
     async fn change_partitions<C: PartitionOperation + ?Sized>(
         &self,
         change: &C,
@@ -103,14 +142,23 @@ impl Admin {
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut done = FinalResults::default();
         while !pending.is_empty() {
-            let failure = match self.send_fresh(attempts.broker(), |_| change.request(topic, &pending, timeout_ms)).await {
+            let failure = match self
+                .send_fresh(attempts.broker(), |_| {
+                    change.request(topic, &pending, timeout_ms)
+                })
+                .await
+            {
                 Ok(response) => {
                     attempts.prefer_current();
                     match C::results(response) {
                         Ok(results) => done.take::<C>(topic, results, &mut pending),
                         Err(failure) => {
-                            done.sent_before |=
-                                matches!(&failure, AttemptError::Transient(error) if error.code() == Some(ErrorCode::REQUEST_TIMED_OUT));
+                            done.sent_before |= matches!(
+                                &failure,
+                                AttemptError::Transient(error) if error.code() == Some(
+                                    ErrorCode::REQUEST_TIMED_OUT
+                                )
+                            );
                             Some(failure)
                         }
                     }
@@ -124,7 +172,13 @@ impl Admin {
                 attempts.retry(failure).await?;
             }
         }
-        if done.rejected.is_empty() { Ok(done.changed) } else { Err(AdminError::Partitions { failed: done.rejected }) }
+        if done.rejected.is_empty() {
+            Ok(done.changed)
+        } else {
+            Err(AdminError::Partitions {
+                failed: done.rejected,
+            })
+        }
     }
 }
 
@@ -133,12 +187,14 @@ impl Admin {
 struct FinalResults {
     changed: Vec<PartitionIndex>,
     rejected: Vec<PartitionFailure>,
-    /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY_APPLIED` counts as success.
+    /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY_APPLIED`
+    /// counts as success.
     sent_before: bool,
 }
 
 impl FinalResults {
-    /// Processes one response and removes partitions with a final result from `pending`. Returns the reason to retry the rest.
+    /// Processes one response and removes partitions with a final result from `pending`. Returns
+    /// the reason to retry the rest.
     fn take<C: PartitionOperation + ?Sized>(
         &mut self,
         topic: &TopicName,
@@ -159,8 +215,15 @@ impl FinalResults {
                     }
                 }
                 Some(code) => {
-                    let partition = TopicPartition { topic: topic.clone(), partition };
-                    let failure = PartitionFailure { partition, code, message: message.map(|text| text.to_string()) };
+                    let partition = TopicPartition {
+                        topic: topic.clone(),
+                        partition,
+                    };
+                    let failure = PartitionFailure {
+                        partition,
+                        code,
+                        message: message.map(|text| text.to_string()),
+                    };
                     if is_transient(code) {
                         transient.push(failure);
                         continue;
@@ -175,9 +238,15 @@ impl FinalResults {
         }
         // Partitions that are missing from the response may also have been changed.
         let is_omitted = pending.len() > transient.len();
-        self.sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
+        self.sent_before |= is_omitted
+            || transient
+                .iter()
+                .any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
         Some(AttemptError::Transient(if transient.is_empty() {
-            AdminError::Incomplete { asked: C::API, missing: "partition" }
+            AdminError::Incomplete {
+                asked: C::API,
+                missing: "partition",
+            }
         } else {
             AdminError::Partitions { failed: transient }
         }))
@@ -189,7 +258,12 @@ impl PartitionOperation for Election {
     const API: &'static str = "ElectLeaders";
     const ALREADY_APPLIED: Option<ErrorCode> = Some(NOT_NEEDED);
 
-    fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> ElectLeadersRequest {
+    fn request(
+        &self,
+        topic: &TopicName,
+        partitions: &[PartitionIndex],
+        timeout_ms: i32,
+    ) -> ElectLeadersRequest {
         let named = TopicPartitions::default()
             .with_topic(wire_name(topic))
             .with_partitions(partitions.iter().map(|partition| partition.0).collect());
@@ -204,8 +278,13 @@ impl PartitionOperation for Election {
 
     fn results(response: ElectLeadersResponse) -> Result<Vec<PartitionOutcome>, AttemptError> {
         AttemptError::check(Self::API, response.error_code, None)?;
-        let results = response.replica_election_results.into_iter().flat_map(|topic| topic.partition_result);
-        Ok(results.map(|result| (result.partition_id, result.error_code, result.error_message)).collect())
+        let results = response
+            .replica_election_results
+            .into_iter()
+            .flat_map(|topic| topic.partition_result);
+        Ok(results
+            .map(|result| (result.partition_id, result.error_code, result.error_message))
+            .collect())
     }
 }
 
@@ -214,30 +293,78 @@ impl PartitionOperation for [Replicas] {
     const API: &'static str = "AlterPartitionReassignments";
     const ALREADY_APPLIED: Option<ErrorCode> = None;
 
-    fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> AlterPartitionReassignmentsRequest {
-        let moved = self.iter().filter(|(partition, _)| partitions.contains(partition)).map(|(partition, replicas)| {
-            ReassignablePartition::default()
-                .with_partition_index(partition.0)
-                .with_replicas(Some(replicas.iter().map(|broker| WireBrokerId(broker.0)).collect()))
-        });
-        let moved = ReassignableTopic::default().with_name(wire_name(topic)).with_partitions(moved.collect());
-        AlterPartitionReassignmentsRequest::default().with_topics(vec![moved]).with_timeout_ms(timeout_ms)
+    fn request(
+        &self,
+        topic: &TopicName,
+        partitions: &[PartitionIndex],
+        timeout_ms: i32,
+    ) -> AlterPartitionReassignmentsRequest {
+        let moved = self
+            .iter()
+            .filter(|(partition, _)| partitions.contains(partition))
+            .map(|(partition, replicas)| {
+                ReassignablePartition::default()
+                    .with_partition_index(partition.0)
+                    .with_replicas(Some(
+                        replicas
+                            .iter()
+                            .map(|broker| WireBrokerId(broker.0))
+                            .collect(),
+                    ))
+            });
+        let moved = ReassignableTopic::default()
+            .with_name(wire_name(topic))
+            .with_partitions(moved.collect());
+        AlterPartitionReassignmentsRequest::default()
+            .with_topics(vec![moved])
+            .with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: AlterPartitionReassignmentsResponse) -> Result<Vec<PartitionOutcome>, AttemptError> {
-        AttemptError::check(Self::API, response.error_code, response.error_message.as_ref())?;
-        let results = response.responses.into_iter().flat_map(|topic| topic.partitions);
-        Ok(results.map(|result| (result.partition_index, result.error_code, result.error_message)).collect())
+    fn results(
+        response: AlterPartitionReassignmentsResponse,
+    ) -> Result<Vec<PartitionOutcome>, AttemptError> {
+        AttemptError::check(
+            Self::API,
+            response.error_code,
+            response.error_message.as_ref(),
+        )?;
+        let results = response
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions);
+        Ok(results
+            .map(|result| {
+                (
+                    result.partition_index,
+                    result.error_code,
+                    result.error_message,
+                )
+            })
+            .collect())
     }
 }
 
 /// The replicas that are being added to each partition with a running reassignment.
-fn read_ongoing(response: ListPartitionReassignmentsResponse) -> Result<Vec<(TopicPartition, Vec<WireBrokerId>)>, AttemptError> {
-    AttemptError::check("ListPartitionReassignments", response.error_code, response.error_message.as_ref())?;
+fn read_ongoing(
+    response: ListPartitionReassignmentsResponse,
+) -> Result<Vec<(TopicPartition, Vec<WireBrokerId>)>, AttemptError> {
+    AttemptError::check(
+        "ListPartitionReassignments",
+        response.error_code,
+        response.error_message.as_ref(),
+    )?;
     let mut all = Vec::new();
     for topic in response.topics {
-        let partition = |index| TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(index) };
-        all.extend(topic.partitions.into_iter().map(|ongoing| (partition(ongoing.partition_index), ongoing.adding_replicas)));
+        let partition = |index| TopicPartition {
+            topic: topic.name.as_str().into(),
+            partition: PartitionIndex(index),
+        };
+        all.extend(
+            topic
+                .partitions
+                .into_iter()
+                .map(|ongoing| (partition(ongoing.partition_index), ongoing.adding_replicas)),
+        );
     }
     Ok(all)
 }

@@ -1,4 +1,5 @@
-//! Sends Metadata requests as load for `engine::requesters`: one connection, one request at a time, any list of topics.
+//! Sends Metadata requests as load for `engine::requesters`: one connection, one request at a time,
+//! any list of topics.
 //!
 //! Unlike [`Admin`](super::Admin), it only counts the contents of responses.
 
@@ -50,7 +51,12 @@ impl MetadataRequester {
     ///
     /// # Errors
     /// As [`Rpc::connect`].
-    pub(crate) async fn connect(broker: &HostPort, identity: &Identity, timeout: Duration, clock: &Clock) -> Result<Self, RpcError> {
+    pub(crate) async fn connect(
+        broker: &HostPort,
+        identity: &Identity,
+        timeout: Duration,
+        clock: &Clock,
+    ) -> Result<Self, RpcError> {
         let traffic = Traffic::default();
         let rpc = Rpc::connect(broker, identity, timeout, clock, &traffic).await?;
         // Do not count the handshake as Metadata traffic.
@@ -58,17 +64,31 @@ impl MetadataRequester {
         Ok(Self { rpc, traffic })
     }
 
-    /// Sends one request. Returns its traffic even on failure. After an error the connection is unusable.
-    pub(crate) async fn ask(&mut self, request: &MetadataQuery, timeout: Duration) -> (Result<ResponseCounts, RpcError>, TrafficCounts) {
+    /// Sends one request. Returns its traffic even on failure. After an error the connection is
+    /// unusable.
+    pub(crate) async fn ask(
+        &mut self,
+        request: &MetadataQuery,
+        timeout: Duration,
+    ) -> (Result<ResponseCounts, RpcError>, TrafficCounts) {
         let result = self.rpc.call(&request.0, timeout).await;
-        (result.map(|response| counted(&response)), self.traffic.take())
+        (
+            result.map(|response| counted(&response)),
+            self.traffic.take(),
+        )
     }
 }
 
 fn counted(response: &MetadataResponse) -> ResponseCounts {
     let of_topics = response.topics.iter().map(|topic| topic.error_code);
-    let codes: BTreeSet<i16> = std::iter::once(response.error_code).chain(of_topics).collect_tree();
-    let partitions = response.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let codes: BTreeSet<i16> = std::iter::once(response.error_code)
+        .chain(of_topics)
+        .collect_tree();
+    let partitions = response
+        .topics
+        .iter()
+        .map(|topic| topic.partitions.len())
+        .sum();
     let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
     ResponseCounts {
         codes: codes.into_iter().filter_map(ErrorCode::from_wire).collect(),
@@ -88,31 +108,69 @@ mod tests {
     async fn a_null_topic_list_requests_all_topics_and_an_empty_one_none() {
         let state = shared(1);
         for topic in ["orders", "audit"] {
-            state.lock().unwrap().topics.insert(topic.to_owned(), vec![vec![1]; 100]);
+            state
+                .lock()
+                .unwrap()
+                .topics
+                .insert(topic.to_owned(), vec![vec![1]; 100]);
         }
         let broker = FakeBroker::start(1, 0, &state).await;
-        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
+        let mut requester = MetadataRequester::connect(
+            &broker.host_port(),
+            &"storm-0".into(),
+            TIMEOUT,
+            &Clock::real(),
+        )
+        .await
+        .unwrap();
         let mut bytes = Vec::new();
-        for topics in [None, Some(vec![]), Some(vec!["orders".into()]), Some(vec!["nothing".into()])] {
-            let (result, traffic) = requester.ask(&MetadataQuery::new(topics.as_deref()), TIMEOUT).await;
+        for topics in [
+            None,
+            Some(vec![]),
+            Some(vec!["orders".into()]),
+            Some(vec!["nothing".into()]),
+        ] {
+            let (result, traffic) = requester
+                .ask(&MetadataQuery::new(topics.as_deref()), TIMEOUT)
+                .await;
             assert_eq!(traffic.requests.values().sum::<u64>(), 1);
             bytes.push((traffic.response_bytes, result.unwrap()));
         }
         let [all, none, one, unknown] = <[(u64, ResponseCounts); 4]>::try_from(bytes).unwrap();
         assert!(all.0 > one.0 && one.0 > none.0, "{all:?} {one:?} {none:?}");
-        let counts = |result: &ResponseCounts| (result.topics, result.partitions, result.codes.iter().map(|code| code.0).collect());
+        let counts = |result: &ResponseCounts| {
+            (
+                result.topics,
+                result.partitions,
+                result.codes.iter().map(|code| code.0).collect(),
+            )
+        };
         assert_eq!(
             [&all.1, &none.1, &one.1, &unknown.1].map(counts),
-            [(2, 200, vec![]), (0, 0, vec![]), (1, 100, vec![]), (1, 0, vec![3])]
+            [
+                (2, 200, vec![]),
+                (0, 0, vec![]),
+                (1, 100, vec![]),
+                (1, 0, vec![3])
+            ]
         );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_request_without_a_response_still_counts_as_traffic() {
         let (_, broker) = one_broker().await;
-        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
+        let mut requester = MetadataRequester::connect(
+            &broker.host_port(),
+            &"storm-0".into(),
+            TIMEOUT,
+            &Clock::real(),
+        )
+        .await
+        .unwrap();
         broker.freeze(true);
-        let (result, traffic) = requester.ask(&MetadataQuery::new(None), Duration::from_millis(50)).await;
+        let (result, traffic) = requester
+            .ask(&MetadataQuery::new(None), Duration::from_millis(50))
+            .await;
         assert!(matches!(result, Err(RpcError::TimedOut { .. })));
         assert!(traffic.request_bytes > 0 && traffic.response_bytes == 0);
     }

@@ -25,8 +25,13 @@ impl Admin {
             .with_salted_password(Bytes::from(verifier.salted_password));
         let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]);
         self.send_any(&request, |response| match response.results.first() {
-            Some(result) => AttemptError::check(API, result.error_code, result.error_message.as_ref()),
-            None => Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "user" })),
+            Some(result) => {
+                AttemptError::check(API, result.error_code, result.error_message.as_ref())
+            }
+            None => Err(AttemptError::Transient(AdminError::Incomplete {
+                asked: API,
+                missing: "user",
+            })),
         })
         .await
     }

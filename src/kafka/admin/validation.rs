@@ -1,7 +1,7 @@
 //! Asks the controller whether it would create a topic.
 //!
-//! A KRaft controller charges a validation to the quota on partition changes, as if it had created the topic. [`ValidatedTopics`] therefore
-//! keeps a command from asking the same twice.
+//! A KRaft controller charges a validation to the quota on partition changes, as if it had created
+//! the topic. [`ValidatedTopics`] therefore keeps a command from asking the same twice.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,20 +50,35 @@ impl TopicOperation for Validation {
 impl Admin {
     /// Returns the error that creating the topic would, and leaves no topic behind.
     ///
-    /// Invariant: no other process creates a topic of this name. Some services ignore `validateOnly`, so one that appears is deleted.
+    /// Invariant: no other process creates a topic of this name. Some services ignore
+    /// `validateOnly`, so one that appears is deleted.
     pub(crate) async fn validate_topic(&self, topic: &NewTopic) -> Result<(), AdminError> {
         let existed = self.lists(&topic.name).await?;
-        let outcome = self.change_or_count(std::slice::from_ref(topic), Validation).await;
-        let is_rejected = outcome.as_ref().is_err_and(|error| error.code().is_some_and(|code| code != ErrorCode::REQUEST_TIMED_OUT));
+        let outcome = self
+            .change_or_count(std::slice::from_ref(topic), Validation)
+            .await;
+        let is_rejected = outcome.as_ref().is_err_and(|error| {
+            error
+                .code()
+                .is_some_and(|code| code != ErrorCode::REQUEST_TIMED_OUT)
+        });
         if !existed && !is_rejected && self.lists(&topic.name).await? {
             let deleted = self.delete_topic(&topic.name).await;
-            deleted.map_err(|error| AdminError::CreatedByValidation { topic: topic.name.clone(), source: Box::new(error) })?;
+            deleted.map_err(|error| AdminError::CreatedByValidation {
+                topic: topic.name.clone(),
+                source: Box::new(error),
+            })?;
         }
         outcome
     }
 
-    /// For a topic that was rejected: a replication factor with which the controller would create it, if there is one.
-    pub(crate) async fn accepted_replication(&self, topic: &NewTopic, brokers: usize) -> Option<u16> {
+    /// For a topic that was rejected: a replication factor with which the controller would create
+    /// it, if there is one.
+    pub(crate) async fn accepted_replication(
+        &self,
+        topic: &NewTopic,
+        brokers: usize,
+    ) -> Option<u16> {
         let (partitions, own_factor) = topic.placement.counts();
         let mut factors = REPLICATION_FACTORS.to_vec();
         factors.retain(|factor| *factor != own_factor && usize::from(*factor) <= brokers);
@@ -72,7 +87,13 @@ impl Admin {
             factors.insert(0, own_factor);
         }
         for replication_factor in factors {
-            let counted = NewTopic { placement: Placement::Counted { partitions, replication_factor }, ..topic.clone() };
+            let counted = NewTopic {
+                placement: Placement::Counted {
+                    partitions,
+                    replication_factor,
+                },
+                ..topic.clone()
+            };
             if self.validate_topic(&counted).await.is_ok() {
                 return Some(replication_factor);
             }
@@ -82,22 +103,44 @@ impl Admin {
 
     async fn lists(&self, name: &TopicName) -> Result<bool, AdminError> {
         let view = self.metadata(Some(std::slice::from_ref(name))).await?;
-        let is_absent = |code| matches!(code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::INVALID_TOPIC_EXCEPTION);
-        let is_listed = |error: Option<ErrorCode>| error.is_none_or(|code| !is_absent(code) && !code.is_authorization());
-        Ok(view.topics.iter().any(|topic| topic.name == *name && is_listed(topic.error)))
+        let is_absent = |code| {
+            matches!(
+                code,
+                ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::INVALID_TOPIC_EXCEPTION
+            )
+        };
+        let is_listed = |error: Option<ErrorCode>| {
+            error.is_none_or(|code| !is_absent(code) && !code.is_authorization())
+        };
+        Ok(view
+            .topics
+            .iter()
+            .any(|topic| topic.name == *name && is_listed(topic.error)))
     }
 }
 
-/// The topics that have passed a validation, by their names without the run's ID. Clones share them.
+/// The topics that have passed a validation, by their names without the run's ID. Clones share
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ValidatedTopics(Arc<Mutex<Vec<NewTopic>>>);
 
 impl ValidatedTopics {
-    /// As [`Admin::validate_topic`], unless the same topic has passed already, for this run or another. A policy can be about names, but
-    /// one of the topics that differ only in a final number stands for all.
-    pub(crate) async fn validate(&self, admin: &Admin, run: &str, topic: &NewTopic) -> Result<(), AdminError> {
+    /// As [`Admin::validate_topic`], unless the same topic has passed already, for this run or
+    /// another. A policy can be about names, but one of the topics that differ only in a final
+    /// number stands for all.
+    pub(crate) async fn validate(
+        &self,
+        admin: &Admin,
+        run: &str,
+        topic: &NewTopic,
+    ) -> Result<(), AdminError> {
         let name = topic.name.as_str().replace(run, "");
-        let key = NewTopic { name: name.trim_end_matches(|letter: char| letter.is_ascii_digit()).into(), ..topic.clone() };
+        let key = NewTopic {
+            name: name
+                .trim_end_matches(|letter: char| letter.is_ascii_digit())
+                .into(),
+            ..topic.clone()
+        };
         if self.passed().contains(&key) {
             return Ok(());
         }

@@ -1,6 +1,8 @@
 //! Decoded admin responses.
 
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::ids::{
+    BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition,
+};
 use crate::kafka::wire::error::ErrorCode;
 
 /// One broker's Metadata response.
@@ -8,8 +10,8 @@ use crate::kafka::wire::error::ErrorCode;
 pub struct ClusterView {
     /// The cluster's id.
     pub(crate) cluster_id: Option<String>,
-    /// The controller id in the response. In KRaft this is **a random live broker** that forwards requests; [`QuorumView::leader`] is the
-    /// active controller.
+    /// The controller id in the response. In KRaft this is **a random live broker** that forwards
+    /// requests; [`QuorumView::leader`] is the active controller.
     pub(crate) controller: Option<BrokerId>,
     /// The unfenced brokers, sorted by id.
     pub brokers: Vec<BrokerView>,
@@ -21,7 +23,9 @@ impl ClusterView {
     /// A topic that the broker knows.
     #[must_use]
     pub fn topic(&self, name: &TopicName) -> Option<&TopicView> {
-        self.topics.iter().find(|topic| topic.name == *name && topic.error.is_none())
+        self.topics
+            .iter()
+            .find(|topic| topic.name == *name && topic.error.is_none())
     }
 
     /// A partition that the broker knows.
@@ -67,7 +71,9 @@ pub struct TopicView {
 impl TopicView {
     /// One of its partitions.
     pub(crate) fn partition(&self, partition: PartitionIndex) -> Option<&PartitionView> {
-        self.partitions.iter().find(|view| view.partition == partition)
+        self.partitions
+            .iter()
+            .find(|view| view.partition == partition)
     }
 }
 
@@ -94,16 +100,30 @@ impl PartitionView {
     /// A partition without errors, led by the first replica of its ISR.
     #[cfg(test)]
     pub(crate) fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
-        let [replicas, isr] = [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
+        let [replicas, isr] =
+            [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
         let leader = isr.first().copied();
         let leader_epoch = epoch.map(LeaderEpoch);
-        Self { partition: PartitionIndex(index), error: None, leader, leader_epoch, replicas, isr, offline: Vec::new() }
+        Self {
+            partition: PartitionIndex(index),
+            error: None,
+            leader,
+            leader_epoch,
+            replicas,
+            isr,
+            offline: Vec::new(),
+        }
     }
 
     /// Whether it has a leader and every replica is in sync.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.leader.is_some() && self.isr.len() == self.replicas.len() && self.replicas.iter().all(|replica| self.isr.contains(replica))
+        self.leader.is_some()
+            && self.isr.len() == self.replicas.len()
+            && self
+                .replicas
+                .iter()
+                .all(|replica| self.isr.contains(replica))
     }
 }
 
@@ -145,10 +165,12 @@ pub struct QuorumView {
 }
 
 impl QuorumView {
-    /// The active controller's clock at the time of the response, which it reports as its own last fetch. `None` if it reports no
-    /// timestamps.
+    /// The active controller's clock at the time of the response, which it reports as its own last
+    /// fetch. `None` if it reports no timestamps.
     pub(crate) fn leader_time_ms(&self) -> Option<i64> {
-        self.replicas().find(|replica| replica.id == self.leader)?.last_fetch_ms
+        self.replicas()
+            .find(|replica| replica.id == self.leader)?
+            .last_fetch_ms
     }
 
     /// Voters and observers.
@@ -166,14 +188,21 @@ pub(crate) struct ReplicaView {
     pub(crate) log_end_offset: Option<i64>,
     /// Wall-clock time of its last fetch in ms, by the controller's clock; `None`: unknown.
     pub(crate) last_fetch_ms: Option<i64>,
-    /// Wall-clock time when it was last caught up in ms, by the controller's clock; `None`: unknown.
+    /// Wall-clock time when it was last caught up in ms, by the controller's clock; `None`:
+    /// unknown.
     pub(crate) last_caught_up_ms: Option<i64>,
 }
 
 #[cfg(test)]
 impl TopicView {
     pub(crate) fn orders(partitions: Vec<PartitionView>) -> Self {
-        Self { name: "orders".into(), id: None, is_internal: false, error: None, partitions }
+        Self {
+            name: "orders".into(),
+            id: None,
+            is_internal: false,
+            error: None,
+            partitions,
+        }
     }
 }
 
@@ -181,6 +210,11 @@ impl TopicView {
 impl ReplicaView {
     /// A negative log end is unknown.
     pub(crate) fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
-        Self { id: BrokerId(id), log_end_offset: (end >= 0).then_some(end), last_fetch_ms, last_caught_up_ms: None }
+        Self {
+            id: BrokerId(id),
+            log_end_offset: (end >= 0).then_some(end),
+            last_fetch_ms,
+            last_caught_up_ms: None,
+        }
     }
 }

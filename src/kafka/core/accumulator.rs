@@ -1,7 +1,8 @@
 //! Queues record batches per partition and finds those that are ready for each node.
 //!
-//! Java's counterpart: `RecordAccumulator`. The leader is looked up when a batch is drained, not when a record is appended, so batches
-//! follow the current snapshot. `produce_flow` handles requests and responses.
+//! Java's counterpart: `RecordAccumulator`. The leader is looked up when a batch is drained, not
+//! when a record is appended, so batches follow the current snapshot. `produce_flow` handles
+//! requests and responses.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -43,7 +44,8 @@ pub struct Accumulator {
     batch_bytes: usize,
     linger: Duration,
     backoff: ExponentialBackoff,
-    /// Where the last drain of each node stopped. The next one starts after it, so that no partition starves.
+    /// Where the last drain of each node stopped. The next one starts after it, so that no
+    /// partition starves.
     last_drained: FxHashMap<BrokerId, QueueSlot>,
     /// `partitioner.adaptive.partitioning.enable`
     is_adaptive: bool,
@@ -102,7 +104,8 @@ pub(crate) struct ReadyNodes {
 pub(crate) struct Drained {
     /// At most one per partition, closed.
     pub(crate) batches: Vec<Batch>,
-    /// Whether draining stopped at a partition whose first batch must wait for batches in flight. Only a response unblocks it.
+    /// Whether draining stopped at a partition whose first batch must wait for batches in flight.
+    /// Only a response unblocks it.
     pub(crate) is_blocked: bool,
 }
 
@@ -129,7 +132,11 @@ impl Accumulator {
     #[inline]
     fn slot_of(&mut self, topic: &TopicName) -> usize {
         // Senders pass the same name repeatedly, so avoid hashing it for every record.
-        if self.topics.get(self.latest_slot).is_some_and(|latest| Arc::ptr_eq(&latest.name.0, &topic.0)) {
+        if self
+            .topics
+            .get(self.latest_slot)
+            .is_some_and(|latest| Arc::ptr_eq(&latest.name.0, &topic.0))
+        {
             return self.latest_slot;
         }
         self.find_slot(topic)
@@ -152,7 +159,8 @@ impl Accumulator {
         slot
     }
 
-    /// Appends a record. `granted_bytes` is memory that the caller has already reserved for it; it is released if not needed.
+    /// Appends a record. `granted_bytes` is memory that the caller has already reserved for it; it
+    /// is released if not needed.
     ///
     /// The common case, a record that joins a batch, is inlined into the sender's loop.
     #[inline(always)]
@@ -167,10 +175,13 @@ impl Accumulator {
         let slot = self.slot_of(record.topic);
         let batch_bytes = self.batch_bytes;
         let topic = &mut self.topics[slot];
-        let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
+        let mut partition = record
+            .partition
+            .unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
         let mut joined = topic.try_append(partition, record);
         if joined.is_none() && record.partition.is_none() {
-            // The batch that rejected this record is now full, so switch partitions if this one has received enough bytes.
+            // The batch that rejected this record is now full, so switch partitions if this one has
+            // received enough bytes.
             let other = topic.sticky_partition(view, batch_bytes, random);
             if other != partition {
                 partition = other;
@@ -195,7 +206,8 @@ impl Accumulator {
         Appended::Done { wake }
     }
 
-    /// Queues a new batch with the record and returns its size. The error is the memory that it would need.
+    /// Queues a new batch with the record and returns its size. The error is the memory that it
+    /// would need.
     fn start_batch(
         &mut self,
         (slot, partition): QueueSlot,
@@ -203,24 +215,56 @@ impl Accumulator {
         granted_bytes: Option<usize>,
         now: Moment,
     ) -> Result<usize, usize> {
-        let bytes = self.batch_bytes.max(single_record_bytes_max(record.key, record.value, record.headers));
+        let bytes = self.batch_bytes.max(single_record_bytes_max(
+            record.key,
+            record.value,
+            record.headers,
+        ));
         let reserved_bytes = match granted_bytes {
             Some(granted) => granted,
             None if self.memory.try_take(bytes) => bytes,
             None => return Err(bytes),
         };
         let topic = &mut self.topics[slot];
-        let expected = topic.partitions.get(&partition).map_or_else(BatchSize::default, |queue| queue.last_size);
-        let mut batch = Batch::new(topic.name.clone(), partition, bytes, expected, reserved_bytes, now);
+        let expected = topic
+            .partitions
+            .get(&partition)
+            .map_or_else(BatchSize::default, |queue| queue.last_size);
+        let mut batch = Batch::new(
+            topic.name.clone(),
+            partition,
+            bytes,
+            expected,
+            reserved_bytes,
+            now,
+        );
         if let (Some(codec), Some((builder, _))) = (self.codec, batch.open_parts()) {
-            builder.pack_expecting(Packing { codec, expected_ratio: topic.ratio.estimate() }, expected.bytes);
+            builder.pack_expecting(
+                Packing {
+                    codec,
+                    expected_ratio: topic.ratio.estimate(),
+                },
+                expected.bytes,
+            );
         }
-        batch.try_append(record.timestamp_ms, record.key, record.value, record.headers, record.tag);
+        batch.try_append(
+            record.timestamp_ms,
+            record.key,
+            record.value,
+            record.headers,
+            record.tag,
+        );
         Ok(topic.push_batch(batch))
     }
 
     /// Finds the nodes with sendable batches, using the leaders in `snapshot`.
-    pub(crate) fn ready(&mut self, snapshot: &Snapshot, now: Moment, is_closing: bool, random: &mut impl Rng) -> ReadyNodes {
+    pub(crate) fn ready(
+        &mut self,
+        snapshot: &Snapshot,
+        now: Moment,
+        is_closing: bool,
+        random: &mut impl Rng,
+    ) -> ReadyNodes {
         let mut ready = ReadyNodes::default();
         let mut sendable: BTreeMap<BrokerId, bool> = BTreeMap::new();
         let skip_linger = is_closing || self.memory.is_exhausted();
@@ -229,24 +273,33 @@ impl Accumulator {
                 continue;
             }
             let view = snapshot.topic(&topic.name);
-            // Use weights only once every partition has had a batch; otherwise those without a queue would never be chosen. Topics that
-            // have never used the sticky partitioner need no weights.
+            // Use weights only once every partition has had a batch; otherwise those without a
+            // queue would never be chosen. Topics that have never used the sticky partitioner need
+            // no weights.
             let use_weights = self.is_adaptive
                 && topic.sticky.is_some()
                 && topic.partitions.len() > 1
                 && topic.partitions.len() >= view.map_or(0, |view| view.partitions.len());
-            let leader_of = |partition| view.filter(|view| view.is_available(partition))?.partition(partition)?.named_leader;
+            let leader_of = |partition| {
+                view.filter(|view| view.is_available(partition))?
+                    .partition(partition)?
+                    .named_leader
+            };
             topic.load.begin(topic.partitions.len());
             for (partition, _) in topic.partitions.iter().take_while(|_| use_weights) {
                 let waiting = topic.waiting.get(partition).map_or(0, VecDeque::len);
-                if leader_of(*partition).is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader)) {
+                if leader_of(*partition)
+                    .is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader))
+                {
                     topic.load.add(*partition, waiting);
                 }
             }
             topic.load.finish();
             for (partition, batches) in topic.waiting.iter_mut() {
                 let waiting = batches.len();
-                let Some(head) = batches.front_mut() else { continue };
+                let Some(head) = batches.front_mut() else {
+                    continue;
+                };
                 head.see_leader_epoch(view.and_then(|view| view.partition(*partition)?.epoch));
                 let Some(leader) = leader_of(*partition) else {
                     if ready.unknown_leaders.last() != Some(&topic.name) {
@@ -254,11 +307,28 @@ impl Accumulator {
                     }
                     continue;
                 };
-                ready.nodes.entry(leader).or_default().push((slot, *partition));
-                if sendable.get(&leader) == Some(&true) || topic.partitions.get(partition).is_some_and(|queue| queue.muted) {
+                ready
+                    .nodes
+                    .entry(leader)
+                    .or_default()
+                    .push((slot, *partition));
+                if sendable.get(&leader) == Some(&true)
+                    || topic
+                        .partitions
+                        .get(partition)
+                        .is_some_and(|queue| queue.muted)
+                {
                     continue;
                 }
-                let wait = head_wait(head, waiting, skip_linger, self.linger, &self.backoff, now, random);
+                let wait = head_wait(
+                    head,
+                    waiting,
+                    skip_linger,
+                    self.linger,
+                    &self.backoff,
+                    now,
+                    random,
+                );
                 if wait.is_zero() {
                     sendable.insert(leader, true);
                 } else {
@@ -266,7 +336,9 @@ impl Accumulator {
                 }
             }
         }
-        ready.nodes.retain(|node, _| sendable.get(node) == Some(&true));
+        ready
+            .nodes
+            .retain(|node, _| sendable.get(node) == Some(&true));
         ready
     }
 
@@ -275,10 +347,14 @@ impl Accumulator {
         self.latencies.note(node, can_send, now);
     }
 
-    /// Takes batches for one node: at most one per partition and at most `request_bytes_max` in total, except that the first may be larger.
-    /// With idempotence, assigns sequence numbers for `producer`, and stops at a partition whose first batch must wait for batches in
-    /// flight, as Java does.
-    #[allow(clippy::too_many_arguments, reason = "what a request may hold, and under whose number")]
+    /// Takes batches for one node: at most one per partition and at most `request_bytes_max` in
+    /// total, except that the first may be larger. With idempotence, assigns sequence numbers for
+    /// `producer`, and stops at a partition whose first batch must wait for batches in flight, as
+    /// Java does.
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "what a request may hold, and under whose number"
+    )]
     pub(crate) fn drain(
         &mut self,
         node: BrokerId,
@@ -289,14 +365,28 @@ impl Accumulator {
         now: Moment,
         random: &mut impl Rng,
     ) -> Drained {
-        let start = self.last_drained.get(&node).map_or(0, |last| slots.partition_point(|slot| slot <= last));
+        let start = self
+            .last_drained
+            .get(&node)
+            .map_or(0, |last| slots.partition_point(|slot| slot <= last));
         let mut drained = Drained::default();
         let mut bytes = 0;
         for (slot, partition) in slots[start..].iter().chain(&slots[..start]) {
-            let TopicQueues { partitions, waiting, ratio, .. } = &mut self.topics[*slot];
-            let Some(queue) = partitions.get_mut(partition).filter(|queue| !queue.muted) else { continue };
-            let Some(batches) = waiting.get_mut(partition) else { continue };
-            let Some(head) = batches.front() else { continue };
+            let TopicQueues {
+                partitions,
+                waiting,
+                ratio,
+                ..
+            } = &mut self.topics[*slot];
+            let Some(queue) = partitions.get_mut(partition).filter(|queue| !queue.muted) else {
+                continue;
+            };
+            let Some(batches) = waiting.get_mut(partition) else {
+                continue;
+            };
+            let Some(head) = batches.front() else {
+                continue;
+            };
             if !head.retry_wait(now, &self.backoff, random).is_zero() {
                 continue;
             }
@@ -311,7 +401,8 @@ impl Accumulator {
             if let Some(mut batch) = batches.pop_front() {
                 queue.last_size = batch.size();
                 let bytes_to_pack = batch.bytes_to_pack();
-                let stamp = producer.and_then(|producer| queue.sequences.number(&mut batch, producer));
+                let stamp =
+                    producer.and_then(|producer| queue.sequences.number(&mut batch, producer));
                 batch.close(stamp);
                 if let Some(plain_bytes) = bytes_to_pack {
                     ratio.observe(plain_bytes, batch.bytes());
@@ -333,32 +424,47 @@ impl Accumulator {
         self.put_back(batch);
     }
 
-    /// Requeues a batch ahead of all batches without a sequence number, and in sequence order among the others.
+    /// Requeues a batch ahead of all batches without a sequence number, and in sequence order among
+    /// the others.
     pub(crate) fn put_back(&mut self, batch: Batch) {
         let slot = self.slot_of(&batch.topic);
         let (queue, batches) = self.topics[slot].open(batch.partition);
-        let index_of = |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
+        let index_of =
+            |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
         let index = index_of(batch.ticket);
-        let before = |other: &&Batch| index.is_some() && index_of(other.ticket).is_some_and(|other| Some(other) < index);
+        let before = |other: &&Batch| {
+            index.is_some() && index_of(other.ticket).is_some_and(|other| Some(other) < index)
+        };
         let position = batches.iter().take_while(before).count();
         batches.insert(position, batch);
     }
 
-    /// The compression for the parts of a split batch. Resets the topic's estimated compression ratio, as Java does.
+    /// The compression for the parts of a split batch. Resets the topic's estimated compression
+    /// ratio, as Java does.
     pub(super) fn packing_after_split(&mut self, batch: &Batch) -> Option<Packing> {
         let slot = self.slot_of(&batch.topic);
         let ratio = &mut self.topics[slot].ratio;
         *ratio = CompressionRatio::default();
-        self.codec.map(|codec| Packing { codec, expected_ratio: ratio.estimate() })
+        self.codec.map(|codec| Packing {
+            codec,
+            expected_ratio: ratio.estimate(),
+        })
     }
 
     pub(super) fn queue_of(&mut self, batch: &Batch) -> (QueueSlot, &mut PartitionQueue) {
         self.queue_in(&batch.topic, batch.partition)
     }
 
-    pub(super) fn queue_in(&mut self, topic: &TopicName, partition: PartitionIndex) -> (QueueSlot, &mut PartitionQueue) {
+    pub(super) fn queue_in(
+        &mut self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> (QueueSlot, &mut PartitionQueue) {
         let slot = self.slot_of(topic);
-        ((slot, partition), self.topics[slot].partitions.get_or_default(partition))
+        (
+            (slot, partition),
+            self.topics[slot].partitions.get_or_default(partition),
+        )
     }
 
     /// The queue at a position.
@@ -367,7 +473,9 @@ impl Accumulator {
     }
 
     pub(super) fn queues_mut(&mut self) -> impl Iterator<Item = &mut PartitionQueue> {
-        self.topics.iter_mut().flat_map(|topic| topic.partitions.values_mut())
+        self.topics
+            .iter_mut()
+            .flat_map(|topic| topic.partitions.values_mut())
     }
 
     fn waiting(&self) -> impl Iterator<Item = &VecDeque<Batch>> {
@@ -387,7 +495,10 @@ impl Accumulator {
         let mut expired = Vec::new();
         for topic in &mut self.topics {
             topic.waiting.retain(|batches| {
-                let count = batches.iter().take_while(|batch| batch.is_expired(now, delivery_timeout)).count();
+                let count = batches
+                    .iter()
+                    .take_while(|batch| batch.is_expired(now, delivery_timeout))
+                    .count();
                 expired.extend(batches.drain(..count));
                 !batches.is_empty()
             });
@@ -397,7 +508,11 @@ impl Accumulator {
 
     /// Takes every batch.
     pub fn take_all(&mut self) -> Vec<Batch> {
-        self.topics.iter_mut().flat_map(|topic| std::mem::take(&mut topic.waiting).into_values()).flatten().collect()
+        self.topics
+            .iter_mut()
+            .flat_map(|topic| std::mem::take(&mut topic.waiting).into_values())
+            .flatten()
+            .collect()
     }
 
     /// The first batch of every queue.
@@ -414,7 +529,12 @@ impl Accumulator {
 #[cfg(test)]
 impl Accumulator {
     /// Chooses a new sticky partition, as if the current one had received enough bytes.
-    pub(super) fn switch_sticky(&mut self, topic: &TopicName, view: &TopicView, random: &mut impl Rng) -> PartitionIndex {
+    pub(super) fn switch_sticky(
+        &mut self,
+        topic: &TopicName,
+        view: &TopicView,
+        random: &mut impl Rng,
+    ) -> PartitionIndex {
         let slot = self.slot_of(topic);
         self.topics[slot].choose_sticky(view, random)
     }
@@ -441,5 +561,9 @@ fn head_wait(
 ) -> Duration {
     let retry_wait = head.retry_wait(now, backoff, random);
     let is_due = skip_linger || waiting > 1 || head.is_full();
-    if is_due { retry_wait } else { linger.saturating_sub(head.waited(now)) }
+    if is_due {
+        retry_wait
+    } else {
+        linger.saturating_sub(head.waited(now))
+    }
 }

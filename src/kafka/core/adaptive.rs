@@ -1,7 +1,9 @@
-//! Adaptive partitioning (KIP-794): weights partitions by their queue lengths and detects unavailable nodes.
+//! Adaptive partitioning (KIP-794): weights partitions by their queue lengths and detects
+//! unavailable nodes.
 //!
-//! Java's counterparts: `BuiltInPartitioner.updatePartitionLoadStats`, `RecordAccumulator.NodeLatencyStats`. The weights are recomputed in
-//! reused buffers on each check for ready batches. They are read only when the sticky partition changes, not per record.
+//! Java's counterparts: `BuiltInPartitioner.updatePartitionLoadStats`,
+//! `RecordAccumulator.NodeLatencyStats`. The weights are recomputed in reused buffers on each check
+//! for ready batches. They are read only when the sticky partition changes, not per record.
 
 use std::time::Duration;
 
@@ -36,13 +38,19 @@ impl LoadStats {
     /// Adds a partition that has a leader, with its number of queued batches.
     pub(super) fn add(&mut self, partition: PartitionIndex, waiting: usize) {
         self.partitions.push(partition);
-        self.table.push(u32::try_from(waiting).unwrap_or(u32::MAX / 2));
+        self.table
+            .push(u32::try_from(waiting).unwrap_or(u32::MAX / 2));
     }
 
-    /// Converts the lengths to weights: longest + 1 - own. The choice stays uniform with fewer than two queues, with no eligible queue, or
-    /// if all are eligible and equally long.
+    /// Converts the lengths to weights: longest + 1 - own. The choice stays uniform with fewer than
+    /// two queues, with no eligible queue, or if all are eligible and equally long.
     pub(super) fn finish(&mut self) {
-        let (Some(longest), Some(shortest)) = (self.table.iter().max().copied(), self.table.iter().min().copied()) else { return };
+        let (Some(longest), Some(shortest)) = (
+            self.table.iter().max().copied(),
+            self.table.iter().min().copied(),
+        ) else {
+            return;
+        };
         if self.queues < 2 || (longest == shortest && self.table.len() == self.queues) {
             return self.clear();
         }
@@ -57,7 +65,9 @@ impl LoadStats {
     pub(super) fn pick(&self, random: &mut impl Rng) -> Option<PartitionIndex> {
         let sum = *self.table.last()?;
         let drawn = random.random_range(0..sum);
-        self.partitions.get(self.table.partition_point(|entry| *entry <= drawn)).copied()
+        self.partitions
+            .get(self.table.partition_point(|entry| *entry <= drawn))
+            .copied()
     }
 }
 
@@ -73,7 +83,10 @@ pub(super) struct NodeLatencies {
 impl NodeLatencies {
     /// A timeout of zero disables the tracking.
     pub(super) fn new(timeout: Duration) -> Self {
-        Self { timeout: (!timeout.is_zero()).then_some(timeout), nodes: FxHashMap::default() }
+        Self {
+            timeout: (!timeout.is_zero()).then_some(timeout),
+            nodes: FxHashMap::default(),
+        }
     }
 
     /// Notes that a node has data waiting, and whether it can be sent now (`can_send`).
@@ -89,8 +102,13 @@ impl NodeLatencies {
 
     /// Whether a node has left data waiting for too long.
     pub(super) fn is_slow(&self, node: BrokerId) -> bool {
-        let waited = || self.nodes.get(&node).map(|(ready_at, drained_at)| ready_at.since(*drained_at));
-        self.timeout.is_some_and(|timeout| waited().is_some_and(|waited| waited > timeout))
+        let waited = || {
+            self.nodes
+                .get(&node)
+                .map(|(ready_at, drained_at)| ready_at.since(*drained_at))
+        };
+        self.timeout
+            .is_some_and(|timeout| waited().is_some_and(|waited| waited > timeout))
     }
 }
 
@@ -100,7 +118,8 @@ mod tests {
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 
-    /// Each partition's share of 8,000 draws, in thousands, for these (partition, length) pairs. `None` if the choice is uniform.
+    /// Each partition's share of 8,000 draws, in thousands, for these (partition, length) pairs.
+    /// `None` if the choice is uniform.
     fn shares(queues: usize, lengths: &[(i32, usize)]) -> Option<Vec<(i32, usize)>> {
         let mut stats = LoadStats::default();
         stats.begin(queues);
@@ -111,20 +130,37 @@ mod tests {
         let mut random = ChaCha8Rng::seed_from_u64(3);
         let draws: Option<Vec<_>> = (0..8_000).map(|_| stats.pick(&mut random)).collect();
         draws.map(|draws| {
-            let share = |partition| (draws.iter().filter(|drawn| **drawn == PartitionIndex(partition)).count() + 500) / 1_000;
-            lengths.iter().map(|(partition, _)| (*partition, share(*partition))).collect()
+            let share = |partition| {
+                (draws
+                    .iter()
+                    .filter(|drawn| **drawn == PartitionIndex(partition))
+                    .count()
+                    + 500)
+                    / 1_000
+            };
+            lengths
+                .iter()
+                .map(|(partition, _)| (*partition, share(*partition)))
+                .collect()
         })
     }
 
     #[test]
     fn short_queues_weigh_more() {
-        assert_eq!(shares(3, &[(0, 0), (1, 3), (2, 1)]), Some(vec![(0, 4), (1, 1), (2, 3)]));
+        assert_eq!(
+            shares(3, &[(0, 0), (1, 3), (2, 1)]),
+            Some(vec![(0, 4), (1, 1), (2, 3)])
+        );
         assert_eq!(shares(2, &[(4, 0), (9, 6)]), Some(vec![(4, 7), (9, 1)]));
     }
 
     #[test]
     fn equal_queue_lengths_give_a_uniform_choice() {
-        for (queues, lengths) in [(3, vec![(0, 2), (1, 2), (2, 2)]), (1, vec![(0, 5)]), (3, Vec::new())] {
+        for (queues, lengths) in [
+            (3, vec![(0, 2), (1, 2), (2, 2)]),
+            (1, vec![(0, 5)]),
+            (3, Vec::new()),
+        ] {
             assert_eq!(shares(queues, &lengths), None, "{queues} {lengths:?}");
         }
     }
@@ -157,7 +193,10 @@ mod tests {
         let mut latencies = NodeLatencies::new(Duration::from_millis(100));
         latencies.note(node, true, start);
         latencies.note(node, false, after(100));
-        assert!(!latencies.is_slow(node), "exactly the timeout is not longer");
+        assert!(
+            !latencies.is_slow(node),
+            "exactly the timeout is not longer"
+        );
         latencies.note(node, false, after(101));
         assert!(latencies.is_slow(node));
         latencies.note(node, true, after(102));

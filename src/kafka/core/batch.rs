@@ -32,7 +32,8 @@ pub struct Batch {
     pub(crate) attempts: u32,
     /// Number of times that it was sent.
     pub(crate) sends: u32,
-    /// Whether a failed attempt may have been written: after a disconnect, a timeout or an "after append" error.
+    /// Whether a failed attempt may have been written: after a disconnect, a timeout or an "after
+    /// append" error.
     pub(crate) may_be_written: bool,
     /// Its place in the partition's sequence, from its first send on; `None` without idempotence.
     pub(crate) ticket: Option<Ticket>,
@@ -41,7 +42,8 @@ pub struct Batch {
     content: BatchContent,
     last_attempt: Moment,
     leader_epoch: Option<LeaderEpoch>,
-    /// `attempts` when the newest leader epoch was first seen: a retry to a new leader does not wait.
+    /// `attempts` when the newest leader epoch was first seen: a retry to a new leader does not
+    /// wait.
     attempts_at_leader_change: Option<u32>,
 }
 
@@ -98,7 +100,9 @@ impl Batch {
         headers: Headers<'_>,
         tag: RecordTag,
     ) -> bool {
-        let BatchContent::Open(builder) = &mut self.content else { return false };
+        let BatchContent::Open(builder) = &mut self.content else {
+            return false;
+        };
         let appended = builder.try_append(timestamp_ms, key, value, headers);
         if appended {
             self.tags.push(tag);
@@ -107,7 +111,9 @@ impl Batch {
     }
 
     pub(super) fn open_parts(&mut self) -> Option<(&mut BatchBuilder, &mut Vec<RecordTag>)> {
-        let BatchContent::Open(builder) = &mut self.content else { return None };
+        let BatchContent::Open(builder) = &mut self.content else {
+            return None;
+        };
         Some((builder, &mut self.tags))
     }
 
@@ -144,7 +150,10 @@ impl Batch {
 
     /// Its current size before compression.
     pub(crate) fn size(&self) -> BatchSize {
-        BatchSize { bytes: self.bytes_to_pack().unwrap_or_else(|| self.bytes()), records: self.tags.len() }
+        BatchSize {
+            bytes: self.bytes_to_pack().unwrap_or_else(|| self.bytes()),
+            records: self.tags.len(),
+        }
     }
 
     /// Whether it accepts no more records.
@@ -158,10 +167,22 @@ impl Batch {
 
     /// Closes the batch with this stamp in its header. If it is already closed, replaces the stamp.
     pub(crate) fn close(&mut self, stamp: Option<Stamp>) {
-        self.content = match std::mem::replace(&mut self.content, BatchContent::Closed { bytes: Bytes::new(), stamp: None }) {
-            BatchContent::Open(builder) => BatchContent::Closed { bytes: builder.finish(stamp), stamp },
+        self.content = match std::mem::replace(
+            &mut self.content,
+            BatchContent::Closed {
+                bytes: Bytes::new(),
+                stamp: None,
+            },
+        ) {
+            BatchContent::Open(builder) => BatchContent::Closed {
+                bytes: builder.finish(stamp),
+                stamp,
+            },
             BatchContent::Closed { bytes, stamp: old } => match stamp.filter(|_| stamp != old) {
-                Some(new) => BatchContent::Closed { bytes: restamped(bytes, new), stamp },
+                Some(new) => BatchContent::Closed {
+                    bytes: restamped(bytes, new),
+                    stamp,
+                },
                 None => BatchContent::Closed { bytes, stamp: old },
             },
         };
@@ -190,12 +211,20 @@ impl Batch {
         }
     }
 
-    /// How long it must still wait before it may be sent again; zero at its first send, and once after a change of leader (KIP-951).
-    pub(crate) fn retry_wait(&self, now: Moment, backoff: &ExponentialBackoff, random: &mut impl Rng) -> Duration {
+    /// How long it must still wait before it may be sent again; zero at its first send, and once
+    /// after a change of leader (KIP-951).
+    pub(crate) fn retry_wait(
+        &self,
+        now: Moment,
+        backoff: &ExponentialBackoff,
+        random: &mut impl Rng,
+    ) -> Duration {
         if self.attempts == 0 || self.attempts_at_leader_change == Some(self.attempts) {
             return Duration::ZERO;
         }
-        backoff.wait(self.attempts - 1, random).saturating_sub(self.waited(now))
+        backoff
+            .wait(self.attempts - 1, random)
+            .saturating_sub(self.waited(now))
     }
 
     /// Records that it was requeued for a retry.

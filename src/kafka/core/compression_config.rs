@@ -29,7 +29,13 @@ impl CompressionKeys {
             "snappy" => Kind::Snappy,
             "lz4" => Kind::Lz4,
             "zstd" => Kind::Zstd,
-            _ => return Err(bad_value("compression.type", value, "none, gzip, snappy, lz4 or zstd")),
+            _ => {
+                return Err(bad_value(
+                    "compression.type",
+                    value,
+                    "none, gzip, snappy, lz4 or zstd",
+                ));
+            }
         };
         Ok(())
     }
@@ -56,13 +62,29 @@ impl CompressionKeys {
     pub(super) fn codec(self) -> Result<Option<Codec>, ConfigError> {
         Ok(Some(match self.kind {
             Kind::None => return Ok(None),
-            Kind::Gzip => Codec::Gzip { level: self.gzip_level.unwrap_or(6) },
+            Kind::Gzip => Codec::Gzip {
+                level: self.gzip_level.unwrap_or(6),
+            },
             Kind::Snappy => Codec::Snappy,
             Kind::Lz4 => Codec::Lz4,
             #[cfg(feature = "zstd")]
-            Kind::Zstd => Codec::Zstd { level: self.zstd_level.unwrap_or(3) },
-            #[cfg_attr(feature = "zstd", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
-            Kind::Zstd => return Err(ConfigError::NotBuiltIn { key: "compression.type", value: "zstd", feature: "zstd" }),
+            Kind::Zstd => Codec::Zstd {
+                level: self.zstd_level.unwrap_or(3),
+            },
+            #[cfg_attr(
+                feature = "zstd",
+                expect(
+                    unreachable_patterns,
+                    reason = "compiled in every build, so that clippy sees it"
+                )
+            )]
+            Kind::Zstd => {
+                return Err(ConfigError::NotBuiltIn {
+                    key: "compression.type",
+                    value: "zstd",
+                    feature: "zstd",
+                });
+            }
         }))
     }
 }
@@ -73,20 +95,32 @@ mod tests {
     use super::*;
 
     fn codec(pairs: &[(&str, &str)]) -> Result<Option<Codec>, ConfigError> {
-        let properties = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        let properties = pairs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect();
         ProducerConfig::from_properties(&properties).map(|config| config.compression)
     }
 
     #[test]
     fn each_type_takes_its_own_level() {
-        let levels = [("compression.gzip.level", "9"), ("compression.zstd.level", "19")];
+        let levels = [
+            ("compression.gzip.level", "9"),
+            ("compression.zstd.level", "19"),
+        ];
         let with = |kind| codec(&[levels[0], levels[1], ("compression.type", kind)]);
         assert_eq!(codec(&[]), Ok(None));
         assert_eq!(with("none"), Ok(None));
         assert_eq!(with("gzip"), Ok(Some(Codec::Gzip { level: 9 })));
         assert_eq!(with("snappy"), Ok(Some(Codec::Snappy)));
         assert_eq!(with("lz4"), Ok(Some(Codec::Lz4)));
-        assert_eq!(codec(&[("compression.type", "gzip"), ("compression.gzip.level", "-1")]), Ok(Some(Codec::Gzip { level: 6 })));
+        assert_eq!(
+            codec(&[
+                ("compression.type", "gzip"),
+                ("compression.gzip.level", "-1")
+            ]),
+            Ok(Some(Codec::Gzip { level: 6 }))
+        );
     }
 
     #[test]
@@ -98,21 +132,39 @@ mod tests {
             ("compression.type", "GZIP"),
         ];
         for row in rows {
-            assert!(matches!(codec(&[row]), Err(ConfigError::BadValue { .. })), "{row:?}");
+            assert!(
+                matches!(codec(&[row]), Err(ConfigError::BadValue { .. })),
+                "{row:?}"
+            );
         }
     }
 
     #[test]
     fn a_missing_codec_names_its_cargo_feature() {
-        let error = codec(&[("compression.type", "zstd")]).err().map(|error| error.to_string());
-        let expected = "`compression.type` = zstd is not available in this build; rebuild with `--features zstd`";
-        assert_eq!(error.as_deref(), (!cfg!(feature = "zstd")).then_some(expected));
+        let error = codec(&[("compression.type", "zstd")])
+            .err()
+            .map(|error| error.to_string());
+        let expected = "`compression.type` = zstd is not available in this build; rebuild with \
+                        `--features zstd`";
+        assert_eq!(
+            error.as_deref(),
+            (!cfg!(feature = "zstd")).then_some(expected)
+        );
     }
 
     #[cfg(feature = "zstd")]
     #[test]
     fn zstd_is_built_in() {
-        assert_eq!(codec(&[("compression.type", "zstd")]), Ok(Some(Codec::Zstd { level: 3 })));
-        assert_eq!(codec(&[("compression.type", "zstd"), ("compression.zstd.level", "-7")]), Ok(Some(Codec::Zstd { level: -7 })));
+        assert_eq!(
+            codec(&[("compression.type", "zstd")]),
+            Ok(Some(Codec::Zstd { level: 3 }))
+        );
+        assert_eq!(
+            codec(&[
+                ("compression.type", "zstd"),
+                ("compression.zstd.level", "-7")
+            ]),
+            Ok(Some(Codec::Zstd { level: -7 }))
+        );
     }
 }

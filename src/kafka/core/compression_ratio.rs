@@ -1,6 +1,7 @@
 //! Estimates a topic's compression ratio, to decide when a batch is full before it is compressed.
 //!
-//! Java's counterpart, `CompressionRatioEstimator`, is shared by all producers of a process; here each client has its own estimate.
+//! Java's counterpart, `CompressionRatioEstimator`, is shared by all producers of a process; here
+//! each client has its own estimate.
 
 use crate::kafka::wire::batch::HEADER_BYTES;
 
@@ -23,10 +24,11 @@ impl CompressionRatio {
         self.0
     }
 
-    /// Updates the estimate from a batch's sizes before and after compression, including the header. It rises immediately, by at least one
-    /// step, and falls in small steps.
+    /// Updates the estimate from a batch's sizes before and after compression, including the
+    /// header. It rises immediately, by at least one step, and falls in small steps.
     pub(crate) fn observe(&mut self, plain_bytes: usize, compressed_bytes: usize) {
-        let ratio = compressed_bytes.saturating_sub(HEADER_BYTES) as f32 / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
+        let ratio = compressed_bytes.saturating_sub(HEADER_BYTES) as f32
+            / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
         if ratio > self.0 {
             self.0 = ratio.max(self.0 + Self::INCREASE_STEP);
         } else if ratio < self.0 {
@@ -42,14 +44,19 @@ mod tests {
     fn after(observed: &[f32]) -> f32 {
         let mut ratio = CompressionRatio::default();
         for observed in observed {
-            ratio.observe(HEADER_BYTES + 1_000, HEADER_BYTES + (1_000.0 * observed) as usize);
+            ratio.observe(
+                HEADER_BYTES + 1_000,
+                HEADER_BYTES + (1_000.0 * observed) as usize,
+            );
         }
         ratio.estimate()
     }
 
     #[test]
     fn the_estimate_falls_slowly_and_rises_fast() {
-        let near = |value: f32, expected: f32| assert!((value - expected).abs() < 1e-4, "{value} is not {expected}");
+        let near = |value: f32, expected: f32| {
+            assert!((value - expected).abs() < 1e-4, "{value} is not {expected}")
+        };
         near(after(&[]), 1.0);
         near(after(&[0.2]), 0.995);
         near(after(&[0.999]), 0.999);

@@ -1,7 +1,7 @@
 //! The producer's configuration, under the Java producer's names and with its defaults (4.3.0).
 //!
-//! Source: `ProducerConfig`, `CommonClientConfigs`. Keys that this client ignores are listed in `unused`. The plan reader checks whether
-//! they exist and provides hints.
+//! Source: `ProducerConfig`, `CommonClientConfigs`. Keys that this client ignores are listed in
+//! `unused`. The plan reader checks whether they exist and provides hints.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -88,7 +88,8 @@ pub struct ProducerConfig {
     pub(crate) rebootstrap_trigger: Duration,
     /// `max.in.flight.requests.per.connection`
     pub(crate) in_flight_max: usize,
-    /// The effective `enable.idempotence`: conflicting settings disable it unless it was set explicitly
+    /// The effective `enable.idempotence`: conflicting settings disable it unless it was set
+    /// explicitly
     pub(crate) idempotence: bool,
     /// `partitioner.ignore.keys`
     pub(crate) ignore_keys: bool,
@@ -142,7 +143,8 @@ impl Default for ProducerConfig {
     }
 }
 
-/// A broker remembers this many batches per producer; with more in flight it could miss a duplicate.
+/// A broker remembers this many batches per producer; with more in flight it could miss a
+/// duplicate.
 const IN_FLIGHT_MAX_WITH_IDEMPOTENCE: usize = 5;
 
 /// A property that cannot be used.
@@ -165,16 +167,27 @@ pub enum ConfigError {
     #[error("Must set retries to non-zero when using the idempotent producer.")]
     IdempotenceWithoutRetries,
     /// Idempotence was requested without `acks=all`. The message is Java's.
-    #[error("Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence.")]
+    #[error(
+        "Must set acks to all in order to use the idempotent producer. Otherwise we cannot \
+         guarantee idempotence."
+    )]
     IdempotenceWithoutAllAcks,
     /// Idempotence is on with more than 5 requests in flight. The message is Java's.
-    #[error("To use the idempotent producer, max.in.flight.requests.per.connection must be set to at most 5. Current value is {0}.")]
+    #[error(
+        "To use the idempotent producer, max.in.flight.requests.per.connection must be set to at \
+         most 5. Current value is {0}."
+    )]
     IdempotenceWithTooManyInFlight(usize),
     /// A transactional property, which this producer does not support and must not ignore.
-    #[error("`{0}` cannot be set: transactions are not supported; remove it (idempotence requires only `enable.idempotence`)")]
+    #[error(
+        "`{0}` cannot be set: transactions are not supported; remove it (idempotence requires \
+         only `enable.idempotence`)"
+    )]
     NoTransactions(String),
     /// The value needs a Cargo feature that this build lacks.
-    #[error("`{key}` = {value} is not available in this build; rebuild with `--features {feature}`")]
+    #[error(
+        "`{key}` = {value} is not available in this build; rebuild with `--features {feature}`"
+    )]
     NotBuiltIn {
         /// The property's name.
         key: &'static str,
@@ -198,7 +211,9 @@ impl ProducerConfig {
             config.set(key, value.trim(), &mut compression)?;
         }
         config.compression = compression.codec()?;
-        if properties.contains_key("reconnect.backoff.ms") && !properties.contains_key("reconnect.backoff.max.ms") {
+        if properties.contains_key("reconnect.backoff.ms")
+            && !properties.contains_key("reconnect.backoff.max.ms")
+        {
             config.reconnect_backoff_max = config.reconnect_backoff;
         }
         let timeout_min = (config.linger + config.request_timeout).min(TIMEOUT_MAX);
@@ -212,8 +227,9 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Follows Java's `postProcessAndValidateIdempotenceConfigs`: conflicting settings are an error if idempotence was set explicitly, and
-    /// otherwise disable it. Too many requests in flight are always an error.
+    /// Follows Java's `postProcessAndValidateIdempotenceConfigs`: conflicting settings are an error
+    /// if idempotence was set explicitly, and otherwise disable it. Too many requests in flight are
+    /// always an error.
     fn resolve_idempotence(&mut self, is_explicit: bool) -> Result<(), ConfigError> {
         if !self.idempotence {
             return Ok(());
@@ -225,13 +241,20 @@ impl ProducerConfig {
             return Err(ConfigError::IdempotenceWithoutAllAcks);
         }
         if self.in_flight_max > IN_FLIGHT_MAX_WITH_IDEMPOTENCE {
-            return Err(ConfigError::IdempotenceWithTooManyInFlight(self.in_flight_max));
+            return Err(ConfigError::IdempotenceWithTooManyInFlight(
+                self.in_flight_max,
+            ));
         }
         self.idempotence = self.retries > 0 && self.acks == Acks::All;
         Ok(())
     }
 
-    fn set(&mut self, key: &str, value: &str, compression: &mut CompressionKeys) -> Result<(), ConfigError> {
+    fn set(
+        &mut self,
+        key: &str,
+        value: &str,
+        compression: &mut CompressionKeys,
+    ) -> Result<(), ConfigError> {
         match key {
             "acks" => {
                 self.acks = match value {
@@ -253,8 +276,12 @@ impl ProducerConfig {
             "retry.backoff.max.ms" => self.retry_backoff_max = millis(key, value)?,
             "reconnect.backoff.ms" => self.reconnect_backoff = millis(key, value)?,
             "reconnect.backoff.max.ms" => self.reconnect_backoff_max = millis(key, value)?,
-            "socket.connection.setup.timeout.ms" => self.setup_timeout = signed_millis(key, value)?.unwrap_or_default(),
-            "socket.connection.setup.timeout.max.ms" => self.setup_timeout_max = signed_millis(key, value)?.unwrap_or_default(),
+            "socket.connection.setup.timeout.ms" => {
+                self.setup_timeout = signed_millis(key, value)?.unwrap_or_default()
+            }
+            "socket.connection.setup.timeout.max.ms" => {
+                self.setup_timeout_max = signed_millis(key, value)?.unwrap_or_default()
+            }
             "connections.max.idle.ms" => self.idle_max = signed_millis(key, value)?,
             "compression.type" => compression.set_type(value)?,
             "compression.gzip.level" => compression.set_gzip_level(value)?,
@@ -275,10 +302,18 @@ impl ProducerConfig {
                     _ => return Err(bad_value(key, value, "none or rebootstrap")),
                 }
             }
-            "metadata.recovery.rebootstrap.trigger.ms" => self.rebootstrap_trigger = millis(key, value)?,
-            "max.in.flight.requests.per.connection" => self.in_flight_max = at_least_one(key, value)?,
-            "partitioner.adaptive.partitioning.enable" => self.adaptive_partitioning = boolean(key, value)?,
-            "partitioner.availability.timeout.ms" => self.availability_timeout = millis(key, value)?,
+            "metadata.recovery.rebootstrap.trigger.ms" => {
+                self.rebootstrap_trigger = millis(key, value)?
+            }
+            "max.in.flight.requests.per.connection" => {
+                self.in_flight_max = at_least_one(key, value)?
+            }
+            "partitioner.adaptive.partitioning.enable" => {
+                self.adaptive_partitioning = boolean(key, value)?
+            }
+            "partitioner.availability.timeout.ms" => {
+                self.availability_timeout = millis(key, value)?
+            }
             "enable.idempotence" => self.idempotence = boolean(key, value)?,
             "transactional.id" => return Err(ConfigError::NoTransactions(key.to_owned())),
             "partitioner.ignore.keys" => self.ignore_keys = boolean(key, value)?,
@@ -289,16 +324,25 @@ impl ProducerConfig {
 }
 
 pub(super) fn bad_value(key: &str, value: &str, expected: &'static str) -> ConfigError {
-    ConfigError::BadValue { key: key.to_owned(), value: value.to_owned(), expected }
+    ConfigError::BadValue {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        expected,
+    }
 }
 
 fn millis(key: &str, value: &str) -> Result<Duration, ConfigError> {
-    value.parse().map(Duration::from_millis).map_err(|_| bad_value(key, value, "a whole number of milliseconds, 0 or more"))
+    value
+        .parse()
+        .map(Duration::from_millis)
+        .map_err(|_| bad_value(key, value, "a whole number of milliseconds, 0 or more"))
 }
 
 /// Java accepts any number here. Returns `None` for a negative one.
 fn signed_millis(key: &str, value: &str) -> Result<Option<Duration>, ConfigError> {
-    let millis: i64 = value.parse().map_err(|_| bad_value(key, value, "a whole number of milliseconds"))?;
+    let millis: i64 = value
+        .parse()
+        .map_err(|_| bad_value(key, value, "a whole number of milliseconds"))?;
     Ok(u64::try_from(millis).ok().map(Duration::from_millis))
 }
 
@@ -306,24 +350,39 @@ fn buffer_bytes(key: &str, value: &str) -> Result<Option<u32>, ConfigError> {
     match value.parse() {
         Ok(-1_i64) => Ok(None),
         Ok(bytes @ 0..) if bytes <= i64::from(i32::MAX) => Ok(u32::try_from(bytes).ok()),
-        _ => Err(bad_value(key, value, "a whole number of bytes, or -1 for the operating system's default")),
+        _ => Err(bad_value(
+            key,
+            value,
+            "a whole number of bytes, or -1 for the operating system's default",
+        )),
     }
 }
 
 fn bytes(key: &str, value: &str) -> Result<usize, ConfigError> {
-    value.parse().map_err(|_| bad_value(key, value, "a whole number of bytes, 0 or more"))
+    value
+        .parse()
+        .map_err(|_| bad_value(key, value, "a whole number of bytes, 0 or more"))
 }
 
 fn number(key: &str, value: &str) -> Result<u32, ConfigError> {
-    value.parse().map_err(|_| bad_value(key, value, "a whole number, 0 or more"))
+    value
+        .parse()
+        .map_err(|_| bad_value(key, value, "a whole number, 0 or more"))
 }
 
 fn at_least_one(key: &str, value: &str) -> Result<usize, ConfigError> {
-    value.parse().ok().filter(|number| *number > 0).ok_or_else(|| bad_value(key, value, "a whole number, 1 or more"))
+    value
+        .parse()
+        .ok()
+        .filter(|number| *number > 0)
+        .ok_or_else(|| bad_value(key, value, "a whole number, 1 or more"))
 }
 
 fn boolean(key: &str, value: &str) -> Result<bool, ConfigError> {
-    value.to_ascii_lowercase().parse().map_err(|_| bad_value(key, value, "true or false"))
+    value
+        .to_ascii_lowercase()
+        .parse()
+        .map_err(|_| bad_value(key, value, "true or false"))
 }
 
 #[cfg(test)]
@@ -331,14 +390,22 @@ mod tests {
     use super::*;
 
     fn read(pairs: &[(&str, &str)]) -> Result<ProducerConfig, ConfigError> {
-        ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect())
+        ProducerConfig::from_properties(
+            &pairs
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+                .collect(),
+        )
     }
 
     #[test]
     fn a_default_delivery_timeout_is_raised_and_an_explicit_one_rejected() {
         let raised = read(&[("request.timeout.ms", "200000")]).unwrap();
         assert_eq!(raised.delivery_timeout, Duration::from_millis(200_005));
-        let rejected = read(&[("request.timeout.ms", "200000"), ("delivery.timeout.ms", "1000")]);
+        let rejected = read(&[
+            ("request.timeout.ms", "200000"),
+            ("delivery.timeout.ms", "1000"),
+        ]);
         assert_eq!(rejected.unwrap_err(), ConfigError::DeliveryTimeoutTooShort);
         let capped = [("linger.ms", "2147483647"), ("request.timeout.ms", "30000")];
         assert_eq!(read(&capped).unwrap().delivery_timeout, TIMEOUT_MAX);
@@ -347,12 +414,20 @@ mod tests {
 
     #[test]
     fn a_lone_reconnect_backoff_is_constant() {
-        assert_eq!(read(&[("reconnect.backoff.ms", "70")]).unwrap().reconnect_backoff_max, Duration::from_millis(70));
+        assert_eq!(
+            read(&[("reconnect.backoff.ms", "70")])
+                .unwrap()
+                .reconnect_backoff_max,
+            Duration::from_millis(70)
+        );
     }
 
     #[test]
     fn idempotence_is_on_unless_a_setting_conflicts() {
-        type Row = (&'static [(&'static str, &'static str)], Result<bool, ConfigError>);
+        type Row = (
+            &'static [(&'static str, &'static str)],
+            Result<bool, ConfigError>,
+        );
         let rows: [Row; 12] = [
             (&[], Ok(true)),
             (&[("enable.idempotence", "True")], Ok(true)),
@@ -360,23 +435,51 @@ mod tests {
             (&[("acks", "1")], Ok(false)),
             (&[("acks", "0")], Ok(false)),
             (&[("retries", "0")], Ok(false)),
-            (&[("acks", "1"), ("enable.idempotence", "true")], Err(ConfigError::IdempotenceWithoutAllAcks)),
-            (&[("retries", "0"), ("enable.idempotence", "true")], Err(ConfigError::IdempotenceWithoutRetries)),
+            (
+                &[("acks", "1"), ("enable.idempotence", "true")],
+                Err(ConfigError::IdempotenceWithoutAllAcks),
+            ),
+            (
+                &[("retries", "0"), ("enable.idempotence", "true")],
+                Err(ConfigError::IdempotenceWithoutRetries),
+            ),
             (&[("max.in.flight.requests.per.connection", "5")], Ok(true)),
-            (&[("max.in.flight.requests.per.connection", "6")], Err(ConfigError::IdempotenceWithTooManyInFlight(6))),
+            (
+                &[("max.in.flight.requests.per.connection", "6")],
+                Err(ConfigError::IdempotenceWithTooManyInFlight(6)),
+            ),
             // As in Java, this is checked before the conflict with `acks` disables idempotence.
-            (&[("acks", "1"), ("max.in.flight.requests.per.connection", "6")], Err(ConfigError::IdempotenceWithTooManyInFlight(6))),
-            (&[("max.in.flight.requests.per.connection", "6"), ("enable.idempotence", "false")], Ok(false)),
+            (
+                &[
+                    ("acks", "1"),
+                    ("max.in.flight.requests.per.connection", "6"),
+                ],
+                Err(ConfigError::IdempotenceWithTooManyInFlight(6)),
+            ),
+            (
+                &[
+                    ("max.in.flight.requests.per.connection", "6"),
+                    ("enable.idempotence", "false"),
+                ],
+                Ok(false),
+            ),
         ];
         for (properties, expected) in rows {
-            assert_eq!(read(properties).map(|config| config.idempotence), expected, "{properties:?}");
+            assert_eq!(
+                read(properties).map(|config| config.idempotence),
+                expected,
+                "{properties:?}"
+            );
         }
     }
 
     #[test]
     fn transactions_are_rejected_and_not_ignored() {
         let error = read(&[("transactional.id", "t-1")]).unwrap_err();
-        assert!(error.to_string().contains("transactions are not supported"), "{error}");
+        assert!(
+            error.to_string().contains("transactions are not supported"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -388,15 +491,37 @@ mod tests {
             ("send.buffer.bytes", "-1"),
         ]);
         let config = config.unwrap();
-        assert_eq!((config.linger, config.ignore_keys, config.idle_max), (Duration::from_millis(7), true, None));
-        assert_eq!((config.send_buffer_bytes, config.receive_buffer_bytes), (None, Some(32_768)));
-        assert_eq!(read(&[("linger.ms", "9223372036854775807"), ("request.timeout.ms", "1")]).unwrap().linger, TIMEOUT_MAX);
+        assert_eq!(
+            (config.linger, config.ignore_keys, config.idle_max),
+            (Duration::from_millis(7), true, None)
+        );
+        assert_eq!(
+            (config.send_buffer_bytes, config.receive_buffer_bytes),
+            (None, Some(32_768))
+        );
+        assert_eq!(
+            read(&[
+                ("linger.ms", "9223372036854775807"),
+                ("request.timeout.ms", "1")
+            ])
+            .unwrap()
+            .linger,
+            TIMEOUT_MAX
+        );
         assert!(read(&[("receive.buffer.bytes", "-2")]).is_err());
     }
 
     #[test]
     fn unused_keys_are_listed_and_bad_values_rejected() {
-        assert_eq!(read(&[("client.dns.lookup", "use_all_dns_ips"), ("linger.ms", "1")]).unwrap().unused, ["client.dns.lookup"]);
-        assert!(matches!(read(&[("acks", "2")]), Err(ConfigError::BadValue { .. })));
+        assert_eq!(
+            read(&[("client.dns.lookup", "use_all_dns_ips"), ("linger.ms", "1")])
+                .unwrap()
+                .unused,
+            ["client.dns.lookup"]
+        );
+        assert!(matches!(
+            read(&[("acks", "2")]),
+            Err(ConfigError::BadValue { .. })
+        ));
     }
 }

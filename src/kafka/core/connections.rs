@@ -1,6 +1,8 @@
-//! Per-node connection state: backoffs, timeouts, in-flight requests and the choice of the least loaded node.
+//! Per-node connection state: backoffs, timeouts, in-flight requests and the choice of the least
+//! loaded node.
 //!
-//! Java's counterparts: `ClusterConnectionStates`, `InFlightRequests`, `NetworkClient.leastLoadedNode`. Sockets are in `net`.
+//! Java's counterparts: `ClusterConnectionStates`, `InFlightRequests`,
+//! `NetworkClient.leastLoadedNode`. Sockets are in `net`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +17,8 @@ use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::wire::versions::BrokerVersions;
 use crate::sorted_map::SortedMap;
 
-/// Identifies a connection attempt and the resulting connection. Never reused, so that stale events can be recognized.
+/// Identifies a connection attempt and the resulting connection. Never reused, so that stale events
+/// can be recognized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ConnectionId(pub(crate) u64);
 
@@ -110,7 +113,10 @@ impl<K> Connections<K> {
         Self {
             nodes: SortedMap::default(),
             next_id: 0,
-            reconnect_backoff: ExponentialBackoff::new(config.reconnect_backoff, config.reconnect_backoff_max),
+            reconnect_backoff: ExponentialBackoff::new(
+                config.reconnect_backoff,
+                config.reconnect_backoff_max,
+            ),
             setup_backoff: ExponentialBackoff::new(config.setup_timeout, config.setup_timeout_max),
             in_flight_max: config.in_flight_max,
         }
@@ -127,38 +133,59 @@ impl<K> Connections<K> {
     }
 
     /// A node's connection, if `id` is its current attempt and it is not disconnected.
-    pub(crate) fn current_mut(&mut self, node: BrokerId, id: ConnectionId) -> Option<&mut Connection<K>> {
-        self.nodes.get_mut(&node).filter(|connection| connection.id == id && connection.state != ConnectionState::Disconnected)
+    pub(crate) fn current_mut(
+        &mut self,
+        node: BrokerId,
+        id: ConnectionId,
+    ) -> Option<&mut Connection<K>> {
+        self.nodes.get_mut(&node).filter(|connection| {
+            connection.id == id && connection.state != ConnectionState::Disconnected
+        })
     }
 
     /// All nodes with their connections.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerId, &Connection<K>)> {
-        self.nodes.iter().map(|(node, connection)| (*node, connection))
+        self.nodes
+            .iter()
+            .map(|(node, connection)| (*node, connection))
     }
 
     /// All requests that await their responses.
     pub(crate) fn in_flight_mut(&mut self) -> impl Iterator<Item = &mut InFlightRequest<K>> {
-        self.nodes.values_mut().flat_map(|connection| &mut connection.in_flight)
+        self.nodes
+            .values_mut()
+            .flat_map(|connection| &mut connection.in_flight)
     }
 
     /// Whether a request can be sent now.
     pub(crate) fn can_send(&self, node: BrokerId, now: Moment) -> bool {
-        self.nodes.get(&node).is_some_and(|connection| connection.is_ready(now) && connection.has_room(self.in_flight_max))
+        self.nodes.get(&node).is_some_and(|connection| {
+            connection.is_ready(now) && connection.has_room(self.in_flight_max)
+        })
     }
 
     /// Whether an attempt to connect may begin now.
     pub(crate) fn can_connect(&self, node: BrokerId, now: Moment) -> bool {
         self.nodes.get(&node).is_none_or(|connection| {
-            connection.state == ConnectionState::Disconnected && now >= connection.last_attempt + connection.reconnect_wait
+            connection.state == ConnectionState::Disconnected
+                && now >= connection.last_attempt + connection.reconnect_wait
         })
     }
 
-    /// The remaining backoff or throttle time of a node that cannot take a request. `None`: wait for an event.
+    /// The remaining backoff or throttle time of a node that cannot take a request. `None`: wait
+    /// for an event.
     pub(crate) fn poll_delay(&self, node: BrokerId, now: Moment) -> Option<Duration> {
-        let Some(connection) = self.nodes.get(&node) else { return Some(Duration::ZERO) };
+        let Some(connection) = self.nodes.get(&node) else {
+            return Some(Duration::ZERO);
+        };
         match connection.state {
-            ConnectionState::Disconnected => Some((connection.last_attempt + connection.reconnect_wait).since(now)),
-            ConnectionState::Ready => connection.throttled_until.filter(|until| *until > now).map(|until| until.since(now)),
+            ConnectionState::Disconnected => {
+                Some((connection.last_attempt + connection.reconnect_wait).since(now))
+            }
+            ConnectionState::Ready => connection
+                .throttled_until
+                .filter(|until| *until > now)
+                .map(|until| until.since(now)),
             _ => None,
         }
     }
@@ -169,11 +196,19 @@ impl<K> Connections<K> {
     }
 
     /// Begins a connection attempt.
-    pub(crate) fn begin(&mut self, node: BrokerId, address: &HostPort, now: Moment, random: &mut impl Rng) -> ConnectAttempt {
+    pub(crate) fn begin(
+        &mut self,
+        node: BrokerId,
+        address: &HostPort,
+        now: Moment,
+        random: &mut impl Rng,
+    ) -> ConnectAttempt {
         self.next_id += 1;
         let id = ConnectionId(self.next_id);
         let setup_backoff = self.setup_backoff;
-        let connection = self.nodes.get_or_insert_with(node, || Connection::new(address.clone(), setup_backoff.wait(0, random)));
+        let connection = self.nodes.get_or_insert_with(node, || {
+            Connection::new(address.clone(), setup_backoff.wait(0, random))
+        });
         if connection.address.host != address.host {
             // A different host with the same id is a different node, so reset its state.
             *connection = Connection::new(address.clone(), setup_backoff.wait(0, random));
@@ -185,7 +220,12 @@ impl<K> Connections<K> {
         connection.last_active = now;
         let attempt = connection.attempts;
         connection.attempts = connection.attempts.wrapping_add(1);
-        ConnectAttempt { id, node, address: address.clone(), attempt }
+        ConnectAttempt {
+            id,
+            node,
+            address: address.clone(),
+            attempt,
+        }
     }
 
     /// TCP (and TLS) is up.
@@ -210,9 +250,17 @@ impl<K> Connections<K> {
         }
     }
 
-    /// Records a lost connection or a failed attempt. Returns the requests that were in flight, oldest first.
-    pub(crate) fn disconnected(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) -> VecDeque<InFlightRequest<K>> {
-        let Some(connection) = self.nodes.get_mut(&node) else { return VecDeque::new() };
+    /// Records a lost connection or a failed attempt. Returns the requests that were in flight,
+    /// oldest first.
+    pub(crate) fn disconnected(
+        &mut self,
+        node: BrokerId,
+        now: Moment,
+        random: &mut impl Rng,
+    ) -> VecDeque<InFlightRequest<K>> {
+        let Some(connection) = self.nodes.get_mut(&node) else {
+            return VecDeque::new();
+        };
         if connection.state == ConnectionState::Connecting {
             connection.setup_failures += 1;
             connection.setup_timeout = self.setup_backoff.wait(connection.setup_failures, random);
@@ -240,58 +288,106 @@ impl<K> Connections<K> {
         }
     }
 
-    /// The nodes whose connection setup has timed out, and those with a request older than `request_timeout` plus its throttle time.
-    pub(crate) fn overdue(&self, now: Moment, request_timeout: Duration) -> (Vec<BrokerId>, Vec<BrokerId>) {
+    /// The nodes whose connection setup has timed out, and those with a request older than
+    /// `request_timeout` plus its throttle time.
+    pub(crate) fn overdue(
+        &self,
+        now: Moment,
+        request_timeout: Duration,
+    ) -> (Vec<BrokerId>, Vec<BrokerId>) {
         let nodes_where = |is_overdue: &dyn Fn(&Connection<K>) -> bool| {
-            let mut nodes: Vec<_> = self.iter().filter(|(_, connection)| is_overdue(connection)).map(|(node, _)| node).collect();
+            let mut nodes: Vec<_> = self
+                .iter()
+                .filter(|(_, connection)| is_overdue(connection))
+                .map(|(node, _)| node)
+                .collect();
             nodes.sort_unstable();
             nodes
         };
-        let setup = nodes_where(&|connection| connection.setup_deadline().is_some_and(|deadline| now >= deadline));
-        let requests = nodes_where(&|connection| connection.request_deadline(request_timeout).is_some_and(|deadline| now >= deadline));
+        let setup = nodes_where(&|connection| {
+            connection
+                .setup_deadline()
+                .is_some_and(|deadline| now >= deadline)
+        });
+        let requests = nodes_where(&|connection| {
+            connection
+                .request_deadline(request_timeout)
+                .is_some_and(|deadline| now >= deadline)
+        });
         (setup, requests)
     }
 
-    /// The earliest time at which [`Connections::overdue`] or [`Connections::idle`] would return a node.
-    pub(crate) fn next_deadline(&self, request_timeout: Duration, idle_max: Option<Duration>) -> Option<Moment> {
+    /// The earliest time at which [`Connections::overdue`] or [`Connections::idle`] would return a
+    /// node.
+    pub(crate) fn next_deadline(
+        &self,
+        request_timeout: Duration,
+        idle_max: Option<Duration>,
+    ) -> Option<Moment> {
         self.nodes
             .values()
             .flat_map(|connection| {
-                [connection.setup_deadline(), connection.request_deadline(request_timeout), connection.idle_deadline(idle_max)]
+                [
+                    connection.setup_deadline(),
+                    connection.request_deadline(request_timeout),
+                    connection.idle_deadline(idle_max),
+                ]
             })
             .flatten()
             .min()
     }
 
-    /// A node whose connection has had no traffic for `idle_max`, even if it is connecting or has requests in flight.
+    /// A node whose connection has had no traffic for `idle_max`, even if it is connecting or has
+    /// requests in flight.
     pub(crate) fn idle(&self, now: Moment, idle_max: Option<Duration>) -> Option<BrokerId> {
         self.iter()
-            .filter(|(_, connection)| connection.idle_deadline(idle_max).is_some_and(|deadline| now >= deadline))
+            .filter(|(_, connection)| {
+                connection
+                    .idle_deadline(idle_max)
+                    .is_some_and(|deadline| now >= deadline)
+            })
             .min_by_key(|(node, connection)| (connection.last_active, *node))
             .map(|(node, _)| node)
     }
 
-    /// Whether any of these nodes is connecting. As in Java, nodes that have left the snapshot do not count.
+    /// Whether any of these nodes is connecting. As in Java, nodes that have left the snapshot do
+    /// not count.
     pub(crate) fn is_any_connecting(&self, nodes: &[(BrokerId, HostPort)]) -> bool {
-        let is_connecting = |node| self.nodes.get(node).is_some_and(|connection| connection.state == ConnectionState::Connecting);
+        let is_connecting = |node| {
+            self.nodes
+                .get(node)
+                .is_some_and(|connection| connection.state == ConnectionState::Connecting)
+        };
         nodes.iter().any(|(node, _)| is_connecting(node))
     }
 
-    /// Prefers the usable node with the fewest requests in flight, then a connecting node, then the connectable node with the oldest
-    /// attempt.
-    pub(crate) fn least_loaded(&self, nodes: &[(BrokerId, HostPort)], now: Moment, random: &mut impl Rng) -> LeastLoaded {
+    /// Prefers the usable node with the fewest requests in flight, then a connecting node, then the
+    /// connectable node with the oldest attempt.
+    pub(crate) fn least_loaded(
+        &self,
+        nodes: &[(BrokerId, HostPort)],
+        now: Moment,
+        random: &mut impl Rng,
+    ) -> LeastLoaded {
         let mut any_ready = false;
         let mut usable: Option<(usize, BrokerId)> = None;
         let mut connecting = None;
         let mut connectable: Option<(Option<Moment>, BrokerId)> = None;
-        let offset = if nodes.is_empty() { 0 } else { random.random_range(0..nodes.len()) };
+        let offset = if nodes.is_empty() {
+            0
+        } else {
+            random.random_range(0..nodes.len())
+        };
         for (node, _) in nodes.iter().cycle().skip(offset).take(nodes.len()) {
             let connection = self.nodes.get(node);
             any_ready |= connection.is_some_and(|connection| connection.is_ready(now));
             if self.can_send(*node, now) {
                 let load = connection.map_or(0, |connection| connection.in_flight.len());
                 if load == 0 {
-                    return LeastLoaded { node: Some(*node), any_ready: true };
+                    return LeastLoaded {
+                        node: Some(*node),
+                        any_ready: true,
+                    };
                 }
                 if usable.is_none_or(|(least, _)| load < least) {
                     usable = Some((load, *node));
@@ -305,7 +401,10 @@ impl<K> Connections<K> {
                 }
             }
         }
-        let node = usable.map(|(_, node)| node).or(connecting).or(connectable.map(|(_, node)| node));
+        let node = usable
+            .map(|(_, node)| node)
+            .or(connecting)
+            .or(connectable.map(|(_, node)| node));
         LeastLoaded { node, any_ready }
     }
 }
@@ -331,11 +430,15 @@ impl<K> Connection<K> {
     }
 
     fn is_ready(&self, now: Moment) -> bool {
-        self.state == ConnectionState::Ready && self.throttled_until.is_none_or(|until| now >= until)
+        self.state == ConnectionState::Ready
+            && self.throttled_until.is_none_or(|until| now >= until)
     }
 
     fn is_being_set_up(&self) -> bool {
-        matches!(self.state, ConnectionState::Connecting | ConnectionState::CheckingApiVersions)
+        matches!(
+            self.state,
+            ConnectionState::Connecting | ConnectionState::CheckingApiVersions
+        )
     }
 
     fn has_room(&self, in_flight_max: usize) -> bool {
@@ -344,11 +447,14 @@ impl<K> Connection<K> {
 
     fn setup_deadline(&self) -> Option<Moment> {
         // Java compares with a strict "greater than" in whole milliseconds.
-        (self.state == ConnectionState::Connecting).then(|| self.last_attempt + self.setup_timeout + Duration::from_millis(1))
+        (self.state == ConnectionState::Connecting)
+            .then(|| self.last_attempt + self.setup_timeout + Duration::from_millis(1))
     }
 
     fn request_deadline(&self, request_timeout: Duration) -> Option<Moment> {
-        let deadline = |request: &InFlightRequest<K>| request.sent_at + request_timeout + request.throttled + Duration::from_millis(1);
+        let deadline = |request: &InFlightRequest<K>| {
+            request.sent_at + request_timeout + request.throttled + Duration::from_millis(1)
+        };
         self.in_flight.iter().map(deadline).min()
     }
 
@@ -377,19 +483,24 @@ mod tests {
             Self {
                 connections: Connections::new(&ProducerConfig::default()),
                 random: ChaCha8Rng::seed_from_u64(3),
-                nodes: (1..=nodes).map(|id| (BrokerId(id), HostPort::new("127.0.0.1", 9000))).collect(),
+                nodes: (1..=nodes)
+                    .map(|id| (BrokerId(id), HostPort::new("127.0.0.1", 9000)))
+                    .collect(),
             }
         }
 
         fn begin(&mut self, node: i32, now: Moment) {
             let address = self.nodes[0].1.clone();
-            self.connections.begin(BrokerId(node), &address, now, &mut self.random);
+            self.connections
+                .begin(BrokerId(node), &address, now, &mut self.random);
         }
 
         fn make_ready(&mut self, node: i32, in_flight: usize) {
             self.begin(node, NOW);
-            self.connections.established(BrokerId(node), NOW, &mut self.random);
-            self.connections.ready(BrokerId(node), BrokerVersions::default(), NOW);
+            self.connections
+                .established(BrokerId(node), NOW, &mut self.random);
+            self.connections
+                .ready(BrokerId(node), BrokerVersions::default(), NOW);
             let connection = self.connections.get_mut(BrokerId(node)).unwrap();
             for correlation_id in 0..in_flight {
                 connection.in_flight.push_back(InFlightRequest {
@@ -403,11 +514,13 @@ mod tests {
 
         fn fail(&mut self, node: i32, now: Moment) {
             self.begin(node, now);
-            self.connections.disconnected(BrokerId(node), now, &mut self.random);
+            self.connections
+                .disconnected(BrokerId(node), now, &mut self.random);
         }
 
         fn least_loaded(&mut self, now: Moment) -> LeastLoaded {
-            self.connections.least_loaded(&self.nodes.clone(), now, &mut self.random)
+            self.connections
+                .least_loaded(&self.nodes.clone(), now, &mut self.random)
         }
     }
 
@@ -418,7 +531,13 @@ mod tests {
         lab.make_ready(2, 2);
         lab.begin(3, NOW);
         for _ in 0..20 {
-            assert_eq!(lab.least_loaded(NOW), LeastLoaded { node: Some(BrokerId(2)), any_ready: true });
+            assert_eq!(
+                lab.least_loaded(NOW),
+                LeastLoaded {
+                    node: Some(BrokerId(2)),
+                    any_ready: true
+                }
+            );
         }
     }
 
@@ -426,7 +545,13 @@ mod tests {
     fn a_full_connection_is_ready_but_takes_no_request() {
         let mut lab = Lab::new(1);
         lab.make_ready(1, 5);
-        assert_eq!(lab.least_loaded(NOW), LeastLoaded { node: None, any_ready: true });
+        assert_eq!(
+            lab.least_loaded(NOW),
+            LeastLoaded {
+                node: None,
+                any_ready: true
+            }
+        );
     }
 
     #[test]
@@ -438,25 +563,55 @@ mod tests {
         lab.fail(1, NOW);
         lab.fail(2, NOW + Duration::from_millis(5));
         lab.fail(3, NOW + Duration::from_millis(9));
-        assert_eq!(lab.least_loaded(NOW + Duration::from_secs(2)).node, Some(BrokerId(1)));
-        lab.nodes.push((BrokerId(4), HostPort::new("127.0.0.1", 9000)));
-        assert_eq!(lab.least_loaded(NOW + Duration::from_secs(2)).node, Some(BrokerId(4)), "never tried is oldest");
-        assert_eq!(lab.connections.least_loaded(&lab.nodes[..3], NOW, &mut lab.random), LeastLoaded { node: None, any_ready: false });
+        assert_eq!(
+            lab.least_loaded(NOW + Duration::from_secs(2)).node,
+            Some(BrokerId(1))
+        );
+        lab.nodes
+            .push((BrokerId(4), HostPort::new("127.0.0.1", 9000)));
+        assert_eq!(
+            lab.least_loaded(NOW + Duration::from_secs(2)).node,
+            Some(BrokerId(4)),
+            "never tried is oldest"
+        );
+        assert_eq!(
+            lab.connections
+                .least_loaded(&lab.nodes[..3], NOW, &mut lab.random),
+            LeastLoaded {
+                node: None,
+                any_ready: false
+            }
+        );
     }
 
     #[test]
     fn reconnect_backoff_grows_from_the_disconnect_and_ends_at_ready() {
         let mut lab = Lab::new(1);
         let mut now = NOW;
-        for (min_ms, max_ms) in [(40, 59), (80, 119), (160, 239), (320, 479), (640, 959), (800, 1000), (800, 1000)] {
+        for (min_ms, max_ms) in [
+            (40, 59),
+            (80, 119),
+            (160, 239),
+            (320, 479),
+            (640, 959),
+            (800, 1000),
+            (800, 1000),
+        ] {
             lab.fail(1, now);
-            assert!(!lab.connections.can_connect(BrokerId(1), now + Duration::from_millis(min_ms - 1)));
+            assert!(
+                !lab.connections
+                    .can_connect(BrokerId(1), now + Duration::from_millis(min_ms - 1))
+            );
             now = now + Duration::from_millis(max_ms);
             assert!(lab.connections.can_connect(BrokerId(1), now));
         }
         lab.make_ready(1, 0);
-        lab.connections.disconnected(BrokerId(1), now, &mut lab.random);
-        assert!(lab.connections.can_connect(BrokerId(1), now + Duration::from_millis(59)));
+        lab.connections
+            .disconnected(BrokerId(1), now, &mut lab.random);
+        assert!(
+            lab.connections
+                .can_connect(BrokerId(1), now + Duration::from_millis(59))
+        );
     }
 
     #[test]
@@ -465,12 +620,31 @@ mod tests {
         lab.begin(1, NOW);
         let early = NOW + Duration::from_millis(7_999);
         let late = NOW + Duration::from_millis(12_001);
-        assert_eq!(lab.connections.overdue(early, Duration::from_secs(30)), (vec![], vec![]));
-        assert_eq!(lab.connections.overdue(late, Duration::from_secs(30)), (vec![BrokerId(1)], vec![]));
+        assert_eq!(
+            lab.connections.overdue(early, Duration::from_secs(30)),
+            (vec![], vec![])
+        );
+        assert_eq!(
+            lab.connections.overdue(late, Duration::from_secs(30)),
+            (vec![BrokerId(1)], vec![])
+        );
         lab.make_ready(2, 1);
         let exactly = NOW + Duration::from_secs(2);
-        assert!(lab.connections.overdue(exactly, Duration::from_secs(2)).1.is_empty());
-        assert_eq!(lab.connections.overdue(exactly + Duration::from_millis(1), Duration::from_secs(2)).1, [BrokerId(2)]);
-        assert_eq!(lab.connections.next_deadline(Duration::from_secs(2), None), Some(exactly + Duration::from_millis(1)));
+        assert!(
+            lab.connections
+                .overdue(exactly, Duration::from_secs(2))
+                .1
+                .is_empty()
+        );
+        assert_eq!(
+            lab.connections
+                .overdue(exactly + Duration::from_millis(1), Duration::from_secs(2))
+                .1,
+            [BrokerId(2)]
+        );
+        assert_eq!(
+            lab.connections.next_deadline(Duration::from_secs(2), None),
+            Some(exactly + Duration::from_millis(1))
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Tracks the batches of a Produce request until its response arrives.
 //!
-//! Java's counterpart: the batches that `Sender.sendProduceRequest` keeps for the response. An abandoned batch leaves a placeholder: its
-//! records already have their outcome, but the response still affects its partition.
+//! Java's counterpart: the batches that `Sender.sendProduceRequest` keeps for the response. An
+//! abandoned batch leaves a placeholder: its records already have their outcome, but the response
+//! still affects its partition.
 
 use crate::ids::{PartitionIndex, TopicId, TopicName};
 use crate::kafka::core::batch::Batch;
@@ -50,11 +51,18 @@ impl InFlightBatch {
 impl InFlightBatches {
     /// Batches with the ids that their topics were sent under.
     pub(super) fn new(batches: impl IntoIterator<Item = (Option<TopicId>, Batch)>) -> Self {
-        let entry = |(topic_id, batch)| InFlightEntry { topic_id, sent: Some(InFlightBatch::Waiting(Box::new(batch))) };
-        Self { entries: batches.into_iter().map(entry).collect(), next: 0 }
+        let entry = |(topic_id, batch)| InFlightEntry {
+            topic_id,
+            sent: Some(InFlightBatch::Waiting(Box::new(batch))),
+        };
+        Self {
+            entries: batches.into_iter().map(entry).collect(),
+            next: 0,
+        }
     }
 
-    /// Takes the batch for a partition's result, matched by topic name, or by topic id if the result has no name.
+    /// Takes the batch for a partition's result, matched by topic name, or by topic id if the
+    /// result has no name.
     pub(super) fn take(&mut self, response: &ProducePartition) -> Option<InFlightBatch> {
         let (before, after) = self.entries.split_at(self.next.min(self.entries.len()));
         let found = match after.iter().position(|entry| entry.is_for(response)) {
@@ -77,8 +85,8 @@ impl InFlightBatches {
         })
     }
 
-    /// Takes the batches that match `should_abandon`, and leaves placeholders with the sequence numbers from `number_of`. Each batch may have been
-    /// written.
+    /// Takes the batches that match `should_abandon`, and leaves placeholders with the sequence
+    /// numbers from `number_of`. Each batch may have been written.
     pub(super) fn abandon(
         &mut self,
         should_abandon: impl Fn(&Batch) -> bool,
@@ -86,16 +94,20 @@ impl InFlightBatches {
     ) -> Vec<Batch> {
         let mut abandoned = Vec::new();
         for entry in &mut self.entries {
-            let Some(InFlightBatch::Waiting(mut batch)) =
-                entry.sent.take_if(|sent| matches!(sent, InFlightBatch::Waiting(batch) if should_abandon(batch)))
-            else {
+            let Some(InFlightBatch::Waiting(mut batch)) = entry.sent.take_if(
+                |sent| matches!(sent, InFlightBatch::Waiting(batch) if should_abandon(batch)),
+            ) else {
                 continue;
             };
             batch.may_be_written = true;
             let topic = batch.topic.clone();
             let partition = batch.partition;
             let number = number_of(&batch);
-            entry.sent = Some(InFlightBatch::Abandoned(Abandoned { topic, partition, number }));
+            entry.sent = Some(InFlightBatch::Abandoned(Abandoned {
+                topic,
+                partition,
+                number,
+            }));
             abandoned.push(*batch);
         }
         abandoned
@@ -107,7 +119,11 @@ impl InFlightEntry {
         self.sent.as_ref().is_some_and(|sent| {
             let (topic, partition) = sent.topic_partition();
             partition == response.partition
-                && if response.topic.is_empty() { self.topic_id == response.topic_id } else { topic.as_str() == response.topic }
+                && if response.topic.is_empty() {
+                    self.topic_id == response.topic_id
+                } else {
+                    topic.as_str() == response.topic
+                }
         })
     }
 }
@@ -136,7 +152,17 @@ mod tests {
         let entries = [("a", 0), ("a", 1), ("b", 0), ("b", 1)];
         for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
             let batch = |(topic, partition): (&str, i32)| {
-                (None, Batch::new(TopicName::from(topic), PartitionIndex(partition), 100, BatchSize::default(), 0, Moment(0)))
+                (
+                    None,
+                    Batch::new(
+                        TopicName::from(topic),
+                        PartitionIndex(partition),
+                        100,
+                        BatchSize::default(),
+                        0,
+                        Moment(0),
+                    ),
+                )
             };
             let mut batches = InFlightBatches::new(entries.map(batch));
             let abandoned = batches.abandon(|batch| batch.partition == PartitionIndex(1), |_| None);
@@ -145,9 +171,15 @@ mod tests {
             for which in order {
                 let (topic, partition) = entries[which];
                 let sent = batches.take(&response(topic, partition)).unwrap();
-                assert_eq!(sent.topic_partition(), (&TopicName::from(topic), PartitionIndex(partition)));
+                assert_eq!(
+                    sent.topic_partition(),
+                    (&TopicName::from(topic), PartitionIndex(partition))
+                );
                 assert_eq!(matches!(sent, InFlightBatch::Abandoned(_)), partition == 1);
-                assert!(batches.take(&response(topic, partition)).is_none(), "a result is taken once");
+                assert!(
+                    batches.take(&response(topic, partition)).is_none(),
+                    "a result is taken once"
+                );
             }
             assert_eq!(batches.into_remaining().count(), 0);
         }

@@ -1,6 +1,7 @@
 //! The topics for which a producer requests metadata.
 //!
-//! Java's counterpart: the topic map of `ProducerMetadata`. An idle topic is removed only while a response is processed, never by a timer.
+//! Java's counterpart: the topic map of `ProducerMetadata`. An idle topic is removed only while a
+//! response is processed, never by a timer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,14 +18,21 @@ pub(crate) struct TopicInterest {
     /// Topics that no response has included yet.
     new: FxHashSet<TopicName>,
     idle_max: Duration,
-    /// The most recently used topic and its time of use. It changes with every record, so it is written to `expiry` lazily.
+    /// The most recently used topic and its time of use. It changes with every record, so it is
+    /// written to `expiry` lazily.
     latest: Option<(TopicName, Moment)>,
 }
 
 impl TopicInterest {
-    /// Creates an empty set. Each topic is kept for `idle_max` (`metadata.max.idle.ms`) after its last use.
+    /// Creates an empty set. Each topic is kept for `idle_max` (`metadata.max.idle.ms`) after its
+    /// last use.
     pub(crate) fn new(idle_max: Duration) -> Self {
-        Self { expiry: FxHashMap::default(), new: FxHashSet::default(), idle_max, latest: None }
+        Self {
+            expiry: FxHashMap::default(),
+            new: FxHashSet::default(),
+            idle_max,
+            latest: None,
+        }
     }
 
     /// Notes a use. Returns whether the topic is new.
@@ -52,15 +60,20 @@ impl TopicInterest {
 
     /// Writes the latest use to `expiry`.
     fn flush_latest(&mut self) {
-        let Some((topic, at)) = self.latest.take() else { return };
+        let Some((topic, at)) = self.latest.take() else {
+            return;
+        };
         if let Some(expiry) = self.expiry.get_mut(&topic) {
             *expiry = at + self.idle_max;
         }
     }
 
-    /// The stored copy of the name. Equal names then share their allocation and are cheap to compare.
+    /// The stored copy of the name. Equal names then share their allocation and are cheap to
+    /// compare.
     pub(crate) fn interned(&self, topic: &TopicName) -> Option<TopicName> {
-        self.expiry.get_key_value(topic).map(|(stored, _)| stored.clone())
+        self.expiry
+            .get_key_value(topic)
+            .map(|(stored, _)| stored.clone())
     }
 
     /// Whether no response has included the topic yet.
@@ -71,7 +84,9 @@ impl TopicInterest {
     /// Whether to keep the topic while a response is processed. Removes it if it has expired.
     pub(crate) fn retain(&mut self, topic: &TopicName, now: Moment) -> bool {
         self.flush_latest();
-        let Some(expiry) = self.expiry.get(topic) else { return false };
+        let Some(expiry) = self.expiry.get(topic) else {
+            return false;
+        };
         if self.new.contains(topic) || *expiry > now {
             return true;
         }
@@ -110,7 +125,10 @@ mod tests {
         assert!(interest.add(&other, at(1)));
         for ms in 0..100 {
             assert!(!interest.add(&one, at(10 + ms)));
-            assert!(!interest.add(&TopicName::from("other"), at(20 + ms)), "an equal name is the same topic");
+            assert!(
+                !interest.add(&TopicName::from("other"), at(20 + ms)),
+                "an equal name is the same topic"
+            );
         }
         interest.answered(&one);
         interest.answered(&other);
@@ -118,8 +136,14 @@ mod tests {
         assert!(!interest.retain(&one, at(5_109)), "last used at 109");
         assert!(interest.retain(&other, at(5_118)));
         assert!(!interest.add(&other, at(6_000)));
-        assert!(interest.retain(&other, at(10_999)), "the use after the last check counts too");
+        assert!(
+            interest.retain(&other, at(10_999)),
+            "the use after the last check counts too"
+        );
         assert!(!interest.retain(&other, at(11_000)));
-        assert!(interest.add(&other, at(11_001)), "a forgotten topic is new again");
+        assert!(
+            interest.add(&other, at(11_001)),
+            "a forgotten topic is new again"
+        );
     }
 }

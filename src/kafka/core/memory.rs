@@ -1,6 +1,7 @@
 //! Accounting for `buffer.memory`, with a first-come, first-served queue of waiters.
 //!
-//! Java's counterpart: `BufferPool`. This only counts bytes; they are allocated as records arrive, so an idle producer costs little.
+//! Java's counterpart: `BufferPool`. This only counts bytes; they are allocated as records arrive,
+//! so an idle producer costs little.
 
 use std::collections::VecDeque;
 
@@ -21,7 +22,13 @@ pub struct Memory {
 impl Memory {
     /// Creates a budget with all memory free.
     pub(crate) fn new(total_bytes: usize) -> Self {
-        Self { total_bytes, free_bytes: total_bytes, waiting: VecDeque::new(), granted: Vec::new(), next_ticket: 0 }
+        Self {
+            total_bytes,
+            free_bytes: total_bytes,
+            waiting: VecDeque::new(),
+            granted: Vec::new(),
+            next_ticket: 0,
+        }
     }
 
     /// The size of the budget.
@@ -64,7 +71,10 @@ impl Memory {
 
     /// Transfers the memory granted to a ticket to the caller. `None` if it is still waiting.
     pub(crate) fn redeem(&mut self, ticket: MemoryTicket) -> Option<usize> {
-        let position = self.granted.iter().position(|(granted, _)| *granted == ticket)?;
+        let position = self
+            .granted
+            .iter()
+            .position(|(granted, _)| *granted == ticket)?;
         Some(self.granted.swap_remove(position).1)
     }
 
@@ -85,7 +95,12 @@ impl Memory {
 
     fn grant(&mut self) -> bool {
         let before = self.granted.len();
-        while let Some((ticket, bytes)) = self.waiting.front().copied().filter(|(_, bytes)| *bytes <= self.free_bytes) {
+        while let Some((ticket, bytes)) = self
+            .waiting
+            .front()
+            .copied()
+            .filter(|(_, bytes)| *bytes <= self.free_bytes)
+        {
             self.waiting.pop_front();
             self.free_bytes -= bytes;
             self.granted.push((ticket, bytes));

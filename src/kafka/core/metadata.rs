@@ -1,7 +1,9 @@
-//! The metadata state machine: when to request an update, for which topics, and which parts of a response to accept.
+//! The metadata state machine: when to request an update, for which topics, and which parts of a
+//! response to accept.
 //!
-//! It has no sockets or clock. It behaves like Java's `Metadata` and `ProducerMetadata` (4.3.0), including two surprises: a full update
-//! requested while another is in flight is lost, and both failures and successes delay the next request by one backoff.
+//! It has no sockets or clock. It behaves like Java's `Metadata` and `ProducerMetadata` (4.3.0),
+//! including two surprises: a full update requested while another is in flight is lost, and both
+//! failures and successes delay the next request by one backoff.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +13,10 @@ use rand::seq::SliceRandom;
 use rustc_hash::FxHashMap;
 
 use crate::clock::Moment;
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{
+    BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition,
+    UpdateVersion,
+};
 use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::interest::TopicInterest;
@@ -21,7 +26,8 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 use crate::sorted_map::SortedMap;
 
-/// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by KAFKA-10183 and KIP-497).
+/// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by
+/// KAFKA-10183 and KIP-497).
 const FIRST_VERSION_WITH_TRUSTED_EPOCHS: i16 = 9;
 
 /// A producer's metadata and its refresh state.
@@ -34,7 +40,8 @@ pub struct MetadataMachine {
     pub(super) views: ViewPool,
     interest: TopicInterest,
     update_version: UpdateVersion,
-    /// Increases with each request for new topics. A response to an older request leaves the partial update pending.
+    /// Increases with each request for new topics. A response to an older request leaves the
+    /// partial update pending.
     request_version: u64,
     /// The last response or failed attempt. `None` (Java: 0) allows the next request immediately.
     last_refresh: Option<Moment>,
@@ -46,7 +53,8 @@ pub struct MetadataMachine {
     /// Highest accepted epoch per partition; outlives the snapshot.
     seen_epochs: FxHashMap<TopicName, SortedMap<PartitionIndex, LeaderEpoch>>,
     errors: FxHashMap<TopicName, ErrorCode>,
-    /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not include them.
+    /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not
+    /// include them.
     rejected: FxHashMap<TopicName, ErrorCode>,
     /// The errors in `rejected` that a waiting `send` has not taken yet.
     recoverable: FxHashMap<TopicName, ErrorCode>,
@@ -115,7 +123,8 @@ impl MetadataMachine {
         self.need_full = Some(reason);
     }
 
-    /// Forgets the cluster and goes back to the bootstrap list (KIP-899). Topics of interest, epochs and backoff stay.
+    /// Forgets the cluster and goes back to the bootstrap list (KIP-899). Topics of interest,
+    /// epochs and backoff stay.
     pub(crate) fn rebootstrap(&mut self) {
         self.reset_to_bootstrap(UpdateReason::Rebootstrap);
     }
@@ -135,7 +144,8 @@ impl MetadataMachine {
         self.last_successful_refresh
     }
 
-    /// Requests a full update without shortening the backoff. Returns the version that the update will exceed.
+    /// Requests a full update without shortening the backoff. Returns the version that the update
+    /// will exceed.
     pub(crate) fn request_update(&mut self, reason: UpdateReason) -> UpdateVersion {
         self.need_full.get_or_insert(reason);
         self.update_version
@@ -149,9 +159,14 @@ impl MetadataMachine {
         self.update_version
     }
 
-    /// Requests an update for this topic: a partial one if no response has included it yet, otherwise a full one.
+    /// Requests an update for this topic: a partial one if no response has included it yet,
+    /// otherwise a full one.
     pub(crate) fn request_update_for_topic(&mut self, topic: &TopicName) -> UpdateVersion {
-        if self.interest.is_new(topic) { self.request_update_for_new_topics() } else { self.request_update(UpdateReason::NewTopic) }
+        if self.interest.is_new(topic) {
+            self.request_update_for_new_topics()
+        } else {
+            self.request_update(UpdateReason::NewTopic)
+        }
     }
 
     /// Notes the use of a topic. Requests an update and returns true if the topic is new.
@@ -166,17 +181,20 @@ impl MetadataMachine {
 
     /// Whether the snapshot's age alone calls for an update.
     fn is_expired(&self, now: Moment) -> bool {
-        self.last_successful_refresh.is_none_or(|last| now >= last + self.age_max)
+        self.last_successful_refresh
+            .is_none_or(|last| now >= last + self.age_max)
     }
 
     /// Time until the next request is due; zero means now. Java: `timeToNextUpdate`.
     ///
-    /// As in Java, each call draws new jitter, so the wait ends with the first draw that returns zero.
+    /// As in Java, each call draws new jitter, so the wait ends with the first draw that returns
+    /// zero.
     pub(crate) fn time_to_next_update(&mut self, now: Moment, random: &mut impl Rng) -> Duration {
         let to_expire = if self.need_full.is_some() || self.need_partial {
             Duration::ZERO
         } else {
-            self.last_successful_refresh.map_or(Duration::ZERO, |last| (last + self.age_max).since(now))
+            self.last_successful_refresh
+                .map_or(Duration::ZERO, |last| (last + self.age_max).since(now))
         };
         if self.is_expired(now) {
             self.equivalent_responses = 0;
@@ -185,8 +203,12 @@ impl MetadataMachine {
     }
 
     fn time_to_allow_update(&self, now: Moment, random: &mut impl Rng) -> Duration {
-        let Some(last) = self.last_refresh else { return Duration::ZERO };
-        let attempts_wait = self.backoff.wait(self.failed_attempts.saturating_sub(1), random);
+        let Some(last) = self.last_refresh else {
+            return Duration::ZERO;
+        };
+        let attempts_wait = self
+            .backoff
+            .wait(self.failed_attempts.saturating_sub(1), random);
         let no_progress_wait = match self.equivalent_responses {
             0 => Duration::ZERO,
             count => self.backoff.wait(count - 1, random),
@@ -194,7 +216,8 @@ impl MetadataMachine {
         (last + attempts_wait.max(no_progress_wait)).since(now)
     }
 
-    /// The next request. It is partial only if no full update is pending and the metadata has not expired.
+    /// The next request. It is partial only if no full update is pending and the metadata has not
+    /// expired.
     #[must_use]
     pub fn next_request(&self, now: Moment) -> UpdateRequest {
         let full = self.need_full.is_some() || self.is_expired(now);
@@ -203,8 +226,17 @@ impl MetadataMachine {
             None if self.need_partial => UpdateReason::NewTopic,
             None => UpdateReason::Age,
         };
-        let topics = if full { self.interest.all() } else { self.interest.unanswered() };
-        UpdateRequest { topics, full, reason, request_version: self.request_version }
+        let topics = if full {
+            self.interest.all()
+        } else {
+            self.interest.unanswered()
+        };
+        UpdateRequest {
+            topics,
+            full,
+            reason,
+            request_version: self.request_version,
+        }
     }
 
     /// Records a failed attempt: no response, or one without brokers.
@@ -214,7 +246,8 @@ impl MetadataMachine {
         self.equivalent_responses = 0;
     }
 
-    /// Processes the response to `request`. `rebootstrap_allowed`: the recovery strategy honours REBOOTSTRAP_REQUIRED.
+    /// Processes the response to `request`. `rebootstrap_allowed`: the recovery strategy honours
+    /// REBOOTSTRAP_REQUIRED.
     pub fn accept(
         &mut self,
         request: &UpdateRequest,
@@ -244,7 +277,13 @@ impl MetadataMachine {
         Accepted::Updated { previous, raised }
     }
 
-    fn apply_topics(&mut self, full: bool, response: DecodedMetadata, now: Moment, random: &mut impl Rng) -> Vec<UpdateReason> {
+    fn apply_topics(
+        &mut self,
+        full: bool,
+        response: DecodedMetadata,
+        now: Moment,
+        random: &mut impl Rng,
+    ) -> Vec<UpdateReason> {
         let mut raised = Vec::new();
         let mut updated = TopicMap::default();
         let mut included = Vec::new();
@@ -263,11 +302,21 @@ impl MetadataMachine {
                 updated.insert(name, Arc::new(view));
             }
         }
-        let topics = if full { updated } else { self.merged(&included, updated, now) };
+        let topics = if full {
+            updated
+        } else {
+            self.merged(&included, updated, now)
+        };
         let mut nodes = response.brokers;
         nodes.shuffle(random);
         let cluster_id = response.cluster_id.map(Arc::from);
-        self.snapshot = self.views.share(Snapshot::new(self.update_version, nodes, cluster_id, response.controller, topics));
+        self.snapshot = self.views.share(Snapshot::new(
+            self.update_version,
+            nodes,
+            cluster_id,
+            response.controller,
+            topics,
+        ));
         self.finish_update(full, &included, now);
         raised
     }
@@ -279,8 +328,19 @@ impl MetadataMachine {
         }
     }
 
-    fn apply_topic(&mut self, topic: DecodedTopic, trusted_epochs: bool, raised: &mut Vec<UpdateReason>) -> (TopicName, TopicView) {
-        let DecodedTopic { name, id, internal, partitions, .. } = topic;
+    fn apply_topic(
+        &mut self,
+        topic: DecodedTopic,
+        trusted_epochs: bool,
+        raised: &mut Vec<UpdateReason>,
+    ) -> (TopicName, TopicView) {
+        let DecodedTopic {
+            name,
+            id,
+            internal,
+            partitions,
+            ..
+        } = topic;
         let name = self.interest.interned(&name).unwrap_or(name);
         let old = self.snapshot.topic(&name).cloned();
         let id_changed = id.is_some_and(|id| old.as_ref().and_then(|old| old.id) != Some(id));
@@ -290,10 +350,24 @@ impl MetadataMachine {
                 self.request_update_on(error, raised);
             }
             let cached = old.as_ref().and_then(|old| old.partition(partition.index));
-            views.extend(self.apply_partition(&name, partition, cached, id_changed, trusted_epochs));
+            views.extend(self.apply_partition(
+                &name,
+                partition,
+                cached,
+                id_changed,
+                trusted_epochs,
+            ));
         }
         views.sort_unstable_by_key(|view| view.index);
-        (name, TopicView { id, internal, partitions: views, available: Vec::new() })
+        (
+            name,
+            TopicView {
+                id,
+                internal,
+                partitions: views,
+                available: Vec::new(),
+            },
+        )
     }
 
     /// The epoch rule (KIP-320): an older epoch never replaces a newer one of the same topic id.
@@ -334,10 +408,28 @@ impl MetadataMachine {
     }
 
     fn finish_update(&mut self, full: bool, included: &[TopicName], now: Moment) {
-        let is_rejection = |error: ErrorCode| [ErrorCode::INVALID_TOPIC_EXCEPTION, ErrorCode::TOPIC_AUTHORIZATION_FAILED].contains(&error);
-        let Self { seen_epochs, interest, rejected, errors, .. } = self;
-        rejected.retain(|topic, _| !full && !included.contains(topic) && interest.retain(topic, now));
-        rejected.extend(errors.iter().filter(|(_, error)| is_rejection(**error)).map(|(name, error)| (name.clone(), *error)));
+        let is_rejection = |error: ErrorCode| {
+            [
+                ErrorCode::INVALID_TOPIC_EXCEPTION,
+                ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            ]
+            .contains(&error)
+        };
+        let Self {
+            seen_epochs,
+            interest,
+            rejected,
+            errors,
+            ..
+        } = self;
+        rejected
+            .retain(|topic, _| !full && !included.contains(topic) && interest.retain(topic, now));
+        rejected.extend(
+            errors
+                .iter()
+                .filter(|(_, error)| is_rejection(**error))
+                .map(|(name, error)| (name.clone(), *error)),
+        );
         self.recoverable = rejected.clone();
         seen_epochs.retain(|topic, _| interest.retain(topic, now));
         for topic in included {
@@ -350,7 +442,8 @@ impl MetadataMachine {
         self.errors.get(topic).copied()
     }
 
-    /// The error (17 or 29) that a `send` to this topic must fail with. Clears the errors of all topics, as in Java.
+    /// The error (17 or 29) that a `send` to this topic must fail with. Clears the errors of all
+    /// topics, as in Java.
     pub(crate) fn take_recoverable_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
         let error = self.recoverable.get(topic).copied();
         self.recoverable.clear();
@@ -364,14 +457,31 @@ impl MetadataMachine {
 
     /// The highest accepted leader epoch of a partition, or else the one in the snapshot.
     pub(super) fn known_epoch(&self, at: &TopicPartition) -> Option<LeaderEpoch> {
-        let cached = || self.snapshot.topic(&at.topic)?.partition(at.partition)?.epoch;
-        self.seen_epochs.get(&at.topic).and_then(|epochs| epochs.get(&at.partition)).copied().or_else(cached)
+        let cached = || {
+            self.snapshot
+                .topic(&at.topic)?
+                .partition(at.partition)?
+                .epoch
+        };
+        self.seen_epochs
+            .get(&at.topic)
+            .and_then(|epochs| epochs.get(&at.partition))
+            .copied()
+            .or_else(cached)
     }
 
-    /// Replaces the snapshot without changing the version, and records the leaders' epochs. Returns the previous snapshot.
-    pub(super) fn replace_silently(&mut self, next: Arc<Snapshot>, leaders: Vec<(TopicPartition, BrokerId, LeaderEpoch)>) -> Arc<Snapshot> {
+    /// Replaces the snapshot without changing the version, and records the leaders' epochs. Returns
+    /// the previous snapshot.
+    pub(super) fn replace_silently(
+        &mut self,
+        next: Arc<Snapshot>,
+        leaders: Vec<(TopicPartition, BrokerId, LeaderEpoch)>,
+    ) -> Arc<Snapshot> {
         for (at, _, epoch) in leaders {
-            self.seen_epochs.entry(at.topic).or_default().insert(at.partition, epoch);
+            self.seen_epochs
+                .entry(at.topic)
+                .or_default()
+                .insert(at.partition, epoch);
         }
         std::mem::replace(&mut self.snapshot, next)
     }
@@ -390,8 +500,16 @@ fn view_of(response: DecodedPartition, epoch: Option<LeaderEpoch>) -> PartitionV
         error: response.error,
         named_leader: response.leader,
         epoch,
-        isr: if *response.isr == *replicas { Arc::clone(&replicas) } else { response.isr.into() },
-        offline: if response.offline.is_empty() { Arc::default() } else { response.offline.into() },
+        isr: if *response.isr == *replicas {
+            Arc::clone(&replicas)
+        } else {
+            response.isr.into()
+        },
+        offline: if response.offline.is_empty() {
+            Arc::default()
+        } else {
+            response.offline.into()
+        },
         replicas,
     }
 }

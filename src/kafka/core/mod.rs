@@ -1,8 +1,9 @@
 //! The producer without its sockets: (state, event, now) -> actions.
 //!
-//! It is a single state machine because several rules of the Java client span its parts: no Produce requests are sent while a Metadata
-//! request is due, and a disconnect fails batches, counts as a failed refresh and triggers another. [`client::ProducerCore`] holds the
-//! state; `metadata_flow`, `producer_id_flow`, `produce_flow` and `split` implement its behaviour. `net` drives it.
+//! It is a single state machine because several rules of the Java client span its parts: no Produce
+//! requests are sent while a Metadata request is due, and a disconnect fails batches, counts as a
+//! failed refresh and triggers another. [`client::ProducerCore`] holds the state; `metadata_flow`,
+//! `producer_id_flow`, `produce_flow` and `split` implement its behaviour. `net` drives it.
 
 pub mod accumulator;
 mod adaptive;

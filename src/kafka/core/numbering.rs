@@ -1,7 +1,9 @@
-//! Applies batch outcomes to the sequence numbers of their partitions, and tracks which sequences must restart.
+//! Applies batch outcomes to the sequence numbers of their partitions, and tracks which sequences
+//! must restart.
 //!
-//! Java's counterpart: the parts of `TransactionManager` that map a batch to its `TxnPartitionEntry`. Batches without a sequence number are
-//! ignored, so callers need not check whether idempotence is on. The per-partition rules are in `sequences`.
+//! Java's counterpart: the parts of `TransactionManager` that map a batch to its
+//! `TxnPartitionEntry`. Batches without a sequence number are ignored, so callers need not check
+//! whether idempotence is on. The per-partition rules are in `sequences`.
 
 use std::collections::BTreeSet;
 
@@ -29,8 +31,8 @@ impl Accumulator {
         }
     }
 
-    /// Records that a batch failed permanently. `leaves_gap`: its sequence number may be missing from the log, so the sequence must
-    /// restart.
+    /// Records that a batch failed permanently. `leaves_gap`: its sequence number may be missing
+    /// from the log, so the sequence must restart.
     pub(crate) fn sequence_failed(&mut self, batch: &Batch, leaves_gap: bool) {
         let Some(ticket) = batch.ticket else { return };
         let (slot, queue) = self.queue_of(batch);
@@ -40,8 +42,9 @@ impl Accumulator {
         }
     }
 
-    /// Records that a batch expired. If it was retried or results from a split, the broker may have it; the outcomes of later batches
-    /// decide. Returns the sequence number that a late response may still acknowledge.
+    /// Records that a batch expired. If it was retried or results from a split, the broker may have
+    /// it; the outcomes of later batches decide. Returns the sequence number that a late response
+    /// may still acknowledge.
     pub(super) fn sequence_expired(&mut self, batch: &Batch) -> Option<SentNumber> {
         let ticket = batch.ticket?;
         let (slot, queue) = self.queue_of(batch);
@@ -58,18 +61,32 @@ impl Accumulator {
     /// Records that a batch abandoned in flight was acknowledged.
     pub(super) fn sequence_acked_late(&mut self, abandoned: &Abandoned) {
         if let Some(number) = abandoned.number {
-            self.queue_in(&abandoned.topic, abandoned.partition).1.sequences.acked_late(number);
+            self.queue_in(&abandoned.topic, abandoned.partition)
+                .1
+                .sequences
+                .acked_late(number);
         }
     }
 
-    /// Whether this is a sequence error (45 or 59), which is always safe to retry because a broker never accepts a sequence number twice.
-    /// Also notes whether the sequence must restart first.
-    pub(crate) fn is_repaired_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
-        let Some(ticket) = batch.ticket else { return false };
+    /// Whether this is a sequence error (45 or 59), which is always safe to retry because a broker
+    /// never accepts a sequence number twice. Also notes whether the sequence must restart first.
+    pub(crate) fn is_repaired_by_sequence(
+        &mut self,
+        batch: &Batch,
+        code: ErrorCode,
+        log_start_offset: Option<i64>,
+    ) -> bool {
+        let Some(ticket) = batch.ticket else {
+            return false;
+        };
         let (slot, queue) = self.queue_of(batch);
         let restarts = match code {
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER => queue.sequences.out_of_order_is_a_gap(ticket),
-            ErrorCode::UNKNOWN_PRODUCER_ID => queue.sequences.unknown_producer_needs_restart(ticket, log_start_offset),
+            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER => {
+                queue.sequences.out_of_order_is_a_gap(ticket)
+            }
+            ErrorCode::UNKNOWN_PRODUCER_ID => queue
+                .sequences
+                .unknown_producer_needs_restart(ticket, log_start_offset),
             _ => return false,
         };
         if restarts {
@@ -78,7 +95,8 @@ impl Accumulator {
         true
     }
 
-    /// Checks whether the expired batches are now known to be written or missing. A missing batch makes its sequence restart.
+    /// Checks whether the expired batches are now known to be written or missing. A missing batch
+    /// makes its sequence restart.
     pub(crate) fn resolve_sequences(&mut self) {
         for slot in std::mem::take(&mut self.unsettled.unresolved) {
             match self.queue_at(slot).map(|queue| queue.sequences.resolve()) {
@@ -106,7 +124,8 @@ impl Accumulator {
         }
     }
 
-    /// Restarts the marked sequences. The others keep their id and epoch until their batches in flight complete.
+    /// Restarts the marked sequences. The others keep their id and epoch until their batches in
+    /// flight complete.
     pub(crate) fn restart_sequences(&mut self, producer: ProducerIdAndEpoch) {
         for slot in std::mem::take(&mut self.unsettled.to_restart) {
             if let Some(queue) = self.queue_at(slot) {

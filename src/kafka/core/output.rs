@@ -1,4 +1,5 @@
-//! The core's output: actions for the driver, events and deliveries for the observer, and snapshots to publish.
+//! The core's output: actions for the driver, events and deliveries for the observer, and snapshots
+//! to publish.
 
 use std::sync::Arc;
 
@@ -42,13 +43,33 @@ pub(crate) struct Delivery {
 
 impl Delivery {
     /// A delivery from its parts.
-    pub(crate) fn new(at: Moment, topic: TopicName, partition: PartitionIndex, tags: Vec<RecordTag>, outcome: Outcome, sends: u32) -> Self {
-        Self { at, topic, partition, tags, outcome, sends }
+    pub(crate) fn new(
+        at: Moment,
+        topic: TopicName,
+        partition: PartitionIndex,
+        tags: Vec<RecordTag>,
+        outcome: Outcome,
+        sends: u32,
+    ) -> Self {
+        Self {
+            at,
+            topic,
+            partition,
+            tags,
+            outcome,
+            sends,
+        }
     }
 
     /// The form that observers receive.
     pub(crate) fn as_seen(&self) -> BatchDelivery<'_> {
-        BatchDelivery { topic: &self.topic, partition: self.partition, records: &self.tags, outcome: &self.outcome, sends: self.sends }
+        BatchDelivery {
+            topic: &self.topic,
+            partition: self.partition,
+            records: &self.tags,
+            outcome: &self.outcome,
+            sends: self.sends,
+        }
     }
 }
 

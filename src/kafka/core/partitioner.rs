@@ -1,6 +1,8 @@
-//! Chooses a record's partition: by its key's hash, or the topic's sticky partition (KIP-480, KIP-794).
+//! Chooses a record's partition: by its key's hash, or the topic's sticky partition (KIP-480,
+//! KIP-794).
 //!
-//! Java's counterparts: `Utils.murmur2`, `BuiltInPartitioner`. `adaptive` computes the weights of the adaptive mode.
+//! Java's counterparts: `Utils.murmur2`, `BuiltInPartitioner`. `adaptive` computes the weights of
+//! the adaptive mode.
 
 use rand::{Rng, RngExt};
 
@@ -47,23 +49,33 @@ pub(crate) struct Sticky {
 }
 
 impl Sticky {
-    /// Chooses by weight if there are weights. Otherwise chooses uniformly among the partitions with a leader, or among all if none has
-    /// one.
+    /// Chooses by weight if there are weights. Otherwise chooses uniformly among the partitions
+    /// with a leader, or among all if none has one.
     pub(super) fn choose(topic: &TopicView, load: &LoadStats, random: &mut impl Rng) -> Self {
-        Self { partition: load.pick(random).unwrap_or_else(|| next_sticky(topic, random)), produced_bytes: 0 }
+        Self {
+            partition: load
+                .pick(random)
+                .unwrap_or_else(|| next_sticky(topic, random)),
+            produced_bytes: 0,
+        }
     }
 
-    /// Whether to switch partitions: after `batch_bytes` if the queue's last batch is closed, and always after twice that.
+    /// Whether to switch partitions: after `batch_bytes` if the queue's last batch is closed, and
+    /// always after twice that.
     #[inline]
     pub(crate) fn is_spent(self, batch_bytes: usize, all_batches_full: bool) -> bool {
-        self.produced_bytes >= 2 * batch_bytes || (self.produced_bytes >= batch_bytes && all_batches_full)
+        self.produced_bytes >= 2 * batch_bytes
+            || (self.produced_bytes >= batch_bytes && all_batches_full)
     }
 }
 
 fn next_sticky(topic: &TopicView, random: &mut impl Rng) -> PartitionIndex {
     if topic.available.is_empty() {
         let position = random.random_range(0..topic.partitions.len().max(1));
-        return topic.partitions.get(position).map_or(PartitionIndex(0), |partition| partition.index);
+        return topic
+            .partitions
+            .get(position)
+            .map_or(PartitionIndex(0), |partition| partition.index);
     }
     topic.available[random.random_range(0..topic.available.len())]
 }
@@ -85,18 +97,34 @@ mod tests {
             ("key-42", -187_086_521, 0, 3),
             ("foobar", -790_332_482, 0, 6),
             ("user-1234567890", -1_330_799_885, 0, 3),
-            ("lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58_897_971, 2, 5),
+            (
+                "lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8",
+                -58_897_971,
+                2,
+                5,
+            ),
         ];
         for (key, hash, of_3, of_12) in rows {
             assert_eq!(murmur2(key.as_bytes()), hash, "{key}");
-            assert_eq!(partition_of_key(key.as_bytes(), 3), PartitionIndex(of_3), "{key}");
-            assert_eq!(partition_of_key(key.as_bytes(), 12), PartitionIndex(of_12), "{key}");
+            assert_eq!(
+                partition_of_key(key.as_bytes(), 3),
+                PartitionIndex(of_3),
+                "{key}"
+            );
+            assert_eq!(
+                partition_of_key(key.as_bytes(), 12),
+                PartitionIndex(of_12),
+                "{key}"
+            );
         }
     }
 
     #[test]
     fn the_sticky_partition_switches_after_one_closed_batch_or_twice_the_size() {
-        let sticky = |produced_bytes| Sticky { partition: PartitionIndex(0), produced_bytes };
+        let sticky = |produced_bytes| Sticky {
+            partition: PartitionIndex(0),
+            produced_bytes,
+        };
         assert!(!sticky(99).is_spent(100, true));
         assert!(!sticky(100).is_spent(100, false));
         assert!(sticky(100).is_spent(100, true));

@@ -1,7 +1,7 @@
 //! The producer's id and epoch, and the progress of obtaining them.
 //!
-//! Java's counterparts: `TransactionManager` without transactions, `Sender.maybeSendAndPollTransactionalRequest`. The requests are in
-//! `producer_id_flow`.
+//! Java's counterparts: `TransactionManager` without transactions,
+//! `Sender.maybeSendAndPollTransactionalRequest`. The requests are in `producer_id_flow`.
 
 use std::time::Duration;
 
@@ -58,8 +58,18 @@ pub(crate) enum Bumped {
 impl ProducerIdState {
     /// The state of a new producer.
     pub(crate) fn new(is_idempotent: bool) -> Self {
-        let phase = if is_idempotent { Phase::Wanted { not_before: None, refresh_first: false } } else { Phase::Settled };
-        Self { current: None, phase }
+        let phase = if is_idempotent {
+            Phase::Wanted {
+                not_before: None,
+                refresh_first: false,
+            }
+        } else {
+            Phase::Settled
+        };
+        Self {
+            current: None,
+            phase,
+        }
     }
 
     /// The current id and epoch.
@@ -83,7 +93,10 @@ impl ProducerIdState {
     /// Records a failed attempt. The next one starts after `backoff`.
     pub(crate) fn try_again(&mut self, backoff: Duration, refresh_first: bool, now: Moment) {
         if !self.is_fatal() {
-            self.phase = Phase::Wanted { not_before: Some(now + backoff), refresh_first };
+            self.phase = Phase::Wanted {
+                not_before: Some(now + backoff),
+                refresh_first,
+            };
         }
     }
 
@@ -98,19 +111,27 @@ impl ProducerIdState {
         matches!(self.phase, Phase::Refused(_))
     }
 
-    /// Bumps the epoch so that sequences can restart, which needs no request (KIP-360). If the epochs are exhausted, starts obtaining a new
-    /// id.
+    /// Bumps the epoch so that sequences can restart, which needs no request (KIP-360). If the
+    /// epochs are exhausted, starts obtaining a new id.
     pub(crate) fn bump(&mut self) -> Bumped {
         match self.current {
             _ if self.is_fatal() => Bumped::Refused,
             None => Bumped::NotYet,
-            Some(ProducerIdAndEpoch { epoch: i16::MAX, .. }) => {
+            Some(ProducerIdAndEpoch {
+                epoch: i16::MAX, ..
+            }) => {
                 self.current = None;
-                self.phase = Phase::Wanted { not_before: None, refresh_first: false };
+                self.phase = Phase::Wanted {
+                    not_before: None,
+                    refresh_first: false,
+                };
                 Bumped::Exhausted
             }
             Some(ProducerIdAndEpoch { id, epoch }) => {
-                let next = ProducerIdAndEpoch { id, epoch: epoch + 1 };
+                let next = ProducerIdAndEpoch {
+                    id,
+                    epoch: epoch + 1,
+                };
                 self.current = Some(next);
                 Bumped::To(next)
             }
@@ -127,9 +148,18 @@ mod tests {
         let mut state = ProducerIdState::new(true);
         assert!(!state.lets_produce());
         assert_eq!(state.bump(), Bumped::NotYet);
-        state.given(ProducerIdAndEpoch { id: 4, epoch: i16::MAX - 1 });
+        state.given(ProducerIdAndEpoch {
+            id: 4,
+            epoch: i16::MAX - 1,
+        });
         assert!(state.lets_produce());
-        assert_eq!(state.bump(), Bumped::To(ProducerIdAndEpoch { id: 4, epoch: i16::MAX }));
+        assert_eq!(
+            state.bump(),
+            Bumped::To(ProducerIdAndEpoch {
+                id: 4,
+                epoch: i16::MAX
+            })
+        );
         assert!(state.lets_produce());
         assert_eq!(state.bump(), Bumped::Exhausted);
         assert!(!state.lets_produce() && state.current().is_none());
@@ -137,8 +167,15 @@ mod tests {
 
     #[test]
     fn a_fatal_error_is_final() {
-        let failure = |text: &str| Failure { kind: "KafkaException".to_owned(), code: None, text: text.to_owned() };
-        let last = ProducerIdAndEpoch { id: 4, epoch: i16::MAX };
+        let failure = |text: &str| Failure {
+            kind: "KafkaException".to_owned(),
+            code: None,
+            text: text.to_owned(),
+        };
+        let last = ProducerIdAndEpoch {
+            id: 4,
+            epoch: i16::MAX,
+        };
         let mut state = ProducerIdState::new(true);
         state.given(last);
         state.refuse(failure("first"));
@@ -146,7 +183,10 @@ mod tests {
         state.given(ProducerIdAndEpoch { id: 5, epoch: 0 });
         state.try_again(Duration::from_millis(1), false, Moment(0));
         state.refuse(failure("second"));
-        assert_eq!((state.phase.clone(), state.current()), (Phase::Refused(failure("first")), Some(last)));
+        assert_eq!(
+            (state.phase.clone(), state.current()),
+            (Phase::Refused(failure("first")), Some(last))
+        );
     }
 
     #[test]

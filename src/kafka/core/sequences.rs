@@ -1,8 +1,9 @@
 //! The sequence numbers of one partition (KIP-98): assignment, acknowledgement and renumbering.
 //!
-//! Java's counterpart: `TxnPartitionEntry` and the sequence rules of `TransactionManager` (4.3.0), without transactions. Batches hold only
-//! a ticket, so that renumbering reaches both queued and in-flight batches. Batches are ordered by assignment, not by their numbers, which
-//! wrap around after 2^31-1 (Java compares the numbers and stalls there).
+//! Java's counterpart: `TxnPartitionEntry` and the sequence rules of `TransactionManager` (4.3.0),
+//! without transactions. Batches hold only a ticket, so that renumbering reaches both queued and
+//! in-flight batches. Batches are ordered by assignment, not by their numbers, which wrap around
+//! after 2^31-1 (Java compares the numbers and stalls there).
 
 use crate::ids::ProducerIdAndEpoch;
 use crate::kafka::core::batch::Batch;
@@ -32,7 +33,8 @@ struct NumberedBatch {
     ticket: Ticket,
     base: i32,
     records: i32,
-    /// Whether it was renumbered since it was last sent. If so, errors about its old number are ignored.
+    /// Whether it was renumbered since it was last sent. If so, errors about its old number are
+    /// ignored.
     is_renumbered: bool,
 }
 
@@ -54,7 +56,8 @@ pub(crate) enum Resolution {
     Gap,
 }
 
-/// The number `count` records further on; 0 follows 2^31-1 (Java: `DefaultRecordBatch.incrementSequence`).
+/// The number `count` records further on; 0 follows 2^31-1 (Java:
+/// `DefaultRecordBatch.incrementSequence`).
 pub(crate) fn advanced(sequence: i32, count: i32) -> i32 {
     sequence.wrapping_add(count) & i32::MAX
 }
@@ -73,12 +76,19 @@ impl NumberedBatch {
 }
 
 impl Sequences {
-    /// Whether the head of the queue must wait. An unnumbered batch waits while others are in flight under an older id or epoch, or while a
-    /// sequence is unresolved. A numbered batch is retried only when all earlier ones have their outcome.
+    /// Whether the head of the queue must wait. An unnumbered batch waits while others are in
+    /// flight under an older id or epoch, or while a sequence is unresolved. A numbered batch is
+    /// retried only when all earlier ones have their outcome.
     pub(crate) fn blocks(&self, head: Option<Ticket>, current: ProducerIdAndEpoch) -> bool {
         match head {
-            None => (!self.in_flight.is_empty() && self.producer != Some(current)) || self.unresolved.is_some(),
-            Some(ticket) => self.in_flight.first().is_some_and(|first| first.ticket != ticket),
+            None => {
+                (!self.in_flight.is_empty() && self.producer != Some(current))
+                    || self.unresolved.is_some()
+            }
+            Some(ticket) => self
+                .in_flight
+                .first()
+                .is_some_and(|first| first.ticket != ticket),
         }
     }
 
@@ -88,7 +98,12 @@ impl Sequences {
             self.restart(current);
         }
         let ticket = self.ticket();
-        let numbered = NumberedBatch { ticket, base: self.next, records: signed(records), is_renumbered: false };
+        let numbered = NumberedBatch {
+            ticket,
+            base: self.next,
+            records: signed(records),
+            is_renumbered: false,
+        };
         self.next = advanced(self.next, numbered.records);
         self.in_flight.reserve_exact(1);
         self.in_flight.push(numbered);
@@ -96,8 +111,14 @@ impl Sequences {
     }
 
     /// Numbers an outgoing batch unless it already has a number. Returns the stamp for its header.
-    pub(crate) fn number(&mut self, batch: &mut Batch, current: ProducerIdAndEpoch) -> Option<Stamp> {
-        let ticket = *batch.ticket.get_or_insert_with(|| self.assign(batch.tags.len(), current));
+    pub(crate) fn number(
+        &mut self,
+        batch: &mut Batch,
+        current: ProducerIdAndEpoch,
+    ) -> Option<Stamp> {
+        let ticket = *batch
+            .ticket
+            .get_or_insert_with(|| self.assign(batch.tags.len(), current));
         self.stamp(ticket)
     }
 
@@ -109,14 +130,22 @@ impl Sequences {
     /// The stamp for the header of a batch that is being sent now.
     pub(crate) fn stamp(&mut self, ticket: Ticket) -> Option<Stamp> {
         let producer = self.producer?;
-        let numbered = self.in_flight.iter_mut().find(|numbered| numbered.ticket == ticket)?;
+        let numbered = self
+            .in_flight
+            .iter_mut()
+            .find(|numbered| numbered.ticket == ticket)?;
         numbered.is_renumbered = false;
-        Some(Stamp { producer, base_sequence: numbered.base })
+        Some(Stamp {
+            producer,
+            base_sequence: numbered.base,
+        })
     }
 
     /// How many batches in flight come before this one.
     pub(crate) fn place_of(&self, ticket: Ticket) -> Option<usize> {
-        self.in_flight.iter().position(|numbered| numbered.ticket == ticket)
+        self.in_flight
+            .iter()
+            .position(|numbered| numbered.ticket == ticket)
     }
 
     /// Records that the batch was acknowledged.
@@ -134,11 +163,18 @@ impl Sequences {
 
     /// The number with which a batch in flight was sent; `None` if it has been renumbered since.
     pub(crate) fn sent_number(&self, ticket: Ticket) -> Option<SentNumber> {
-        let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket && !numbered.is_renumbered)?;
-        self.producer.map(|producer| SentNumber { producer, last: numbered.last() })
+        let numbered = self
+            .in_flight
+            .iter()
+            .find(|numbered| numbered.ticket == ticket && !numbered.is_renumbered)?;
+        self.producer.map(|producer| SentNumber {
+            producer,
+            last: numbered.last(),
+        })
     }
 
-    /// Records the acknowledgement of an abandoned batch. Ignored if the sequence has restarted since.
+    /// Records the acknowledgement of an abandoned batch. Ignored if the sequence has restarted
+    /// since.
     pub(crate) fn acked_late(&mut self, number: SentNumber) {
         if self.producer == Some(number.producer) {
             self.raise_acked(number.last);
@@ -150,11 +186,17 @@ impl Sequences {
         self.forget(ticket);
     }
 
-    /// Records an expired batch that the broker may have. No new batch is numbered until those sent after it have their outcome.
+    /// Records an expired batch that the broker may have. No new batch is numbered until those sent
+    /// after it have their outcome.
     pub(crate) fn lost(&mut self, ticket: Ticket) {
-        let Some(numbered) = self.forget(ticket) else { return };
+        let Some(numbered) = self.forget(ticket) else {
+            return;
+        };
         let after = advanced(numbered.base, numbered.records);
-        if self.unresolved.is_none_or(|unresolved| is_later(after, unresolved)) {
+        if self
+            .unresolved
+            .is_none_or(|unresolved| is_later(after, unresolved))
+        {
             self.unresolved = Some(after);
         }
     }
@@ -168,13 +210,21 @@ impl Sequences {
         Some(forgotten)
     }
 
-    /// Replaces the batch with smaller ones of the given record counts, which take over its sequence numbers.
+    /// Replaces the batch with smaller ones of the given record counts, which take over its
+    /// sequence numbers.
     pub(crate) fn split(&mut self, ticket: Ticket, records: &[usize]) -> Vec<Ticket> {
-        let Some(position) = self.place_of(ticket) else { return Vec::new() };
+        let Some(position) = self.place_of(ticket) else {
+            return Vec::new();
+        };
         let mut base = self.in_flight.remove(position).base;
         let mut tickets = Vec::with_capacity(records.len());
         for (offset, count) in records.iter().enumerate() {
-            let numbered = NumberedBatch { ticket: self.ticket(), base, records: signed(*count), is_renumbered: false };
+            let numbered = NumberedBatch {
+                ticket: self.ticket(),
+                base,
+                records: signed(*count),
+                is_renumbered: false,
+            };
             base = advanced(base, numbered.records);
             self.in_flight.insert(position + offset, numbered);
             tickets.push(numbered.ticket);
@@ -182,20 +232,33 @@ impl Sequences {
         tickets
     }
 
-    /// Whether OUT_OF_ORDER_SEQUENCE_NUMBER (45) for this batch means a gap, so that the sequence must restart. Otherwise an earlier batch
-    /// has failed and a retry is enough.
+    /// Whether OUT_OF_ORDER_SEQUENCE_NUMBER (45) for this batch means a gap, so that the sequence
+    /// must restart. Otherwise an earlier batch has failed and a retry is enough.
     pub(crate) fn out_of_order_is_a_gap(&self, ticket: Ticket) -> bool {
-        let Some(numbered) = self.in_flight.iter().find(|numbered| numbered.ticket == ticket) else { return false };
+        let Some(numbered) = self
+            .in_flight
+            .iter()
+            .find(|numbered| numbered.ticket == ticket)
+        else {
+            return false;
+        };
         match self.unresolved {
             Some(unresolved) => unresolved == numbered.base,
             None => !numbered.is_renumbered && self.is_next(numbered.base),
         }
     }
 
-    /// Whether UNKNOWN_PRODUCER_ID (59) for this batch requires a restart. It does not if the sequence has restarted since the batch was
-    /// sent, or if the response has no log start offset.
-    pub(crate) fn unknown_producer_needs_restart(&self, ticket: Ticket, log_start_offset: Option<i64>) -> bool {
-        let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket);
+    /// Whether UNKNOWN_PRODUCER_ID (59) for this batch requires a restart. It does not if the
+    /// sequence has restarted since the batch was sent, or if the response has no log start offset.
+    pub(crate) fn unknown_producer_needs_restart(
+        &self,
+        ticket: Ticket,
+        log_start_offset: Option<i64>,
+    ) -> bool {
+        let numbered = self
+            .in_flight
+            .iter()
+            .find(|numbered| numbered.ticket == ticket);
         log_start_offset.is_some() && numbered.is_some_and(|numbered| !numbered.is_renumbered)
     }
 
@@ -212,7 +275,11 @@ impl Sequences {
             return Resolution::Pending;
         }
         self.unresolved = None;
-        if self.is_next(self.next) { Resolution::Resolved } else { Resolution::Gap }
+        if self.is_next(self.next) {
+            Resolution::Resolved
+        } else {
+            Resolution::Gap
+        }
     }
 
     /// Restarts at 0 under a new id or epoch, and renumbers the batches in flight in order.

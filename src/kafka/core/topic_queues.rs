@@ -1,6 +1,8 @@
-//! The per-partition batch queues of one topic and its sticky partition. Used only by `accumulator`.
+//! The per-partition batch queues of one topic and its sticky partition. Used only by
+//! `accumulator`.
 //!
-//! Java's counterparts: `RecordAccumulator.TopicInfo`, `BuiltInPartitioner`. The partitioning rules are in `partitioner` and `adaptive`.
+//! Java's counterparts: `RecordAccumulator.TopicInfo`, `BuiltInPartitioner`. The partitioning rules
+//! are in `partitioner` and `adaptive`.
 
 use std::collections::VecDeque;
 
@@ -21,7 +23,8 @@ pub(super) struct TopicQueues {
     pub(super) name: TopicName,
     /// Every partition that has had a batch.
     pub(super) partitions: SortedMap<PartitionIndex, PartitionQueue>,
-    /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for batches.
+    /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for
+    /// batches.
     pub(super) waiting: SortedMap<PartitionIndex, VecDeque<Batch>>,
     pub(super) sticky: Option<Sticky>,
     pub(super) load: LoadStats,
@@ -52,9 +55,15 @@ impl TopicQueues {
         }
     }
 
-    /// The partition for a record without a key. Switches if the current one has received enough bytes.
+    /// The partition for a record without a key. Switches if the current one has received enough
+    /// bytes.
     #[inline]
-    pub(super) fn sticky_partition(&mut self, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) -> PartitionIndex {
+    pub(super) fn sticky_partition(
+        &mut self,
+        view: &TopicView,
+        batch_bytes: usize,
+        random: &mut impl Rng,
+    ) -> PartitionIndex {
         if let Some(sticky) = self.sticky
             && !self.is_spent(sticky, batch_bytes)
         {
@@ -63,19 +72,33 @@ impl TopicQueues {
         self.choose_sticky(view, random)
     }
 
-    pub(super) fn choose_sticky(&mut self, view: &TopicView, random: &mut impl Rng) -> PartitionIndex {
+    pub(super) fn choose_sticky(
+        &mut self,
+        view: &TopicView,
+        random: &mut impl Rng,
+    ) -> PartitionIndex {
         let sticky = Sticky::choose(view, &self.load, random);
         self.sticky = Some(sticky);
         sticky.partition
     }
 
-    /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is now full. `None` if there is no batch, or
-    /// if it had no room and is now closed.
+    /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is
+    /// now full. `None` if there is no batch, or if it had no room and is now closed.
     #[inline(always)]
-    pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>) -> Option<(usize, bool)> {
+    pub(super) fn try_append(
+        &mut self,
+        partition: PartitionIndex,
+        record: &Append<'_>,
+    ) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
-        if last.try_append(record.timestamp_ms, record.key, record.value, record.headers, record.tag) {
+        if last.try_append(
+            record.timestamp_ms,
+            record.key,
+            record.value,
+            record.headers,
+            record.tag,
+        ) {
             return Some((last.bytes() - before, last.is_full()));
         }
         last.close_for_appends();
@@ -90,19 +113,37 @@ impl TopicQueues {
     }
 
     /// A partition's state and batches. The caller must add a batch.
-    pub(super) fn open(&mut self, partition: PartitionIndex) -> (&mut PartitionQueue, &mut VecDeque<Batch>) {
+    pub(super) fn open(
+        &mut self,
+        partition: PartitionIndex,
+    ) -> (&mut PartitionQueue, &mut VecDeque<Batch>) {
         // Most queues of a large fleet never hold a second batch.
-        (self.partitions.get_or_default(partition), self.waiting.get_or_insert_with(partition, || VecDeque::with_capacity(1)))
+        (
+            self.partitions.get_or_default(partition),
+            self.waiting
+                .get_or_insert_with(partition, || VecDeque::with_capacity(1)),
+        )
     }
 
     #[inline]
     fn is_last_full(&self, partition: PartitionIndex) -> bool {
-        self.waiting.get(&partition).and_then(VecDeque::back).is_none_or(Batch::is_full)
+        self.waiting
+            .get(&partition)
+            .and_then(VecDeque::back)
+            .is_none_or(Batch::is_full)
     }
 
     #[inline]
-    pub(super) fn count_sticky_bytes(&mut self, bytes: usize, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) {
-        let Some(sticky) = &mut self.sticky else { return };
+    pub(super) fn count_sticky_bytes(
+        &mut self,
+        bytes: usize,
+        view: &TopicView,
+        batch_bytes: usize,
+        random: &mut impl Rng,
+    ) {
+        let Some(sticky) = &mut self.sticky else {
+            return;
+        };
         sticky.produced_bytes += bytes;
         let sticky = *sticky;
         if self.is_spent(sticky, batch_bytes) {
@@ -113,6 +154,7 @@ impl TopicQueues {
     /// Checks the queue only if the byte count alone does not decide.
     #[inline]
     fn is_spent(&self, sticky: Sticky, batch_bytes: usize) -> bool {
-        sticky.produced_bytes >= batch_bytes && sticky.is_spent(batch_bytes, self.is_last_full(sticky.partition))
+        sticky.produced_bytes >= batch_bytes
+            && sticky.is_spent(batch_bytes, self.is_last_full(sticky.partition))
     }
 }

@@ -10,8 +10,8 @@ use crate::ids::UpdateVersion;
 
 /// Publishes snapshots: wait-free reads, and a version that waiters can wait on.
 ///
-/// Invariant: the snapshot is stored before the version increases. A waiter that reads the version, checks the snapshot and then waits for
-/// a higher version misses no update.
+/// Invariant: the snapshot is stored before the version increases. A waiter that reads the version,
+/// checks the snapshot and then waits for a higher version misses no update.
 #[derive(Debug)]
 pub struct SnapshotCell {
     current: ArcSwap<Snapshot>,
@@ -23,10 +23,14 @@ impl SnapshotCell {
     #[must_use]
     pub fn new(snapshot: Snapshot) -> Self {
         let (version, _) = watch::channel(snapshot.update_version);
-        Self { current: ArcSwap::from_pointee(snapshot), version }
+        Self {
+            current: ArcSwap::from_pointee(snapshot),
+            version,
+        }
     }
 
-    /// The current snapshot. Do not hold it across an await; use [`SnapshotCell::load_full`] for that.
+    /// The current snapshot. Do not hold it across an await; use [`SnapshotCell::load_full`] for
+    /// that.
     #[inline]
     #[must_use]
     pub fn load(&self) -> Guard<Arc<Snapshot>> {

@@ -1,4 +1,5 @@
-//! Checks the snapshot cell under all thread interleavings with loom, using substitutes for `ArcSwap` and `watch`.
+//! Checks the snapshot cell under all thread interleavings with loom, using substitutes for
+//! `ArcSwap` and `watch`.
 
 use std::sync::Arc;
 
@@ -8,12 +9,16 @@ use super::Snapshot;
 use crate::ids::UpdateVersion;
 
 /// The cell's source, compiled again against the substitutes.
-#[allow(clippy::duplicate_mod, unreachable_pub, reason = "the same code on purpose; it is public where it is at home")]
+#[allow(
+    clippy::duplicate_mod,
+    unreachable_pub,
+    reason = "the same code on purpose; it is public where it is at home"
+)]
 #[path = "cell.rs"]
 mod cell;
 
-/// Substitutes with the same guarantees as the real types: a load sees earlier stores, and seeing a version implies seeing everything
-/// before it was sent.
+/// Substitutes with the same guarantees as the real types: a load sees earlier stores, and seeing a
+/// version implies seeing everything before it was sent.
 mod parts {
     use std::sync::Arc;
 
@@ -83,16 +88,23 @@ mod parts {
 }
 
 fn snapshot(version: u64) -> Snapshot {
-    Snapshot { update_version: UpdateVersion(version), ..Snapshot::default() }
+    Snapshot {
+        update_version: UpdateVersion(version),
+        ..Snapshot::default()
+    }
 }
 
-/// Repeatedly reads the version, checks the snapshot and waits for a higher version, until the snapshot reaches `wanted`.
+/// Repeatedly reads the version, checks the snapshot and waits for a higher version, until the
+/// snapshot reaches `wanted`.
 fn wait_until(cell: &cell::SnapshotCell, wanted: u64) {
     let versions = cell.watch();
     loop {
         let seen = versions.get();
         let current = cell.load().update_version;
-        assert!(current >= seen, "the version says {seen:?}, the snapshot is still {current:?}");
+        assert!(
+            current >= seen,
+            "the version says {seen:?}, the snapshot is still {current:?}"
+        );
         if current.0 >= wanted {
             return;
         }

@@ -1,6 +1,7 @@
 //! Lets clients with equal views of a topic share one copy. Leader epochs remain per client.
 //!
-//! A view is replaced only by an equal one. Each client still requests, decodes and checks its own metadata.
+//! A view is replaced only by an equal one. Each client still requests, decodes and checks its own
+//! metadata.
 
 use std::sync::{Arc, Weak};
 
@@ -23,7 +24,11 @@ impl ViewPool {
         let mut pool = self.0.lock();
         for (name, view) in &mut snapshot.topics {
             let known = pool.entry(name.clone()).or_default();
-            if let Some(equal) = known.iter().filter_map(Weak::upgrade).find(|other| Arc::ptr_eq(other, view) || other == view) {
+            if let Some(equal) = known
+                .iter()
+                .filter_map(Weak::upgrade)
+                .find(|other| Arc::ptr_eq(other, view) || other == view)
+            {
                 *view = equal;
             } else {
                 known.retain(|other| other.strong_count() > 0);

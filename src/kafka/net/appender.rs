@@ -13,7 +13,8 @@ use crate::kafka::net::producer::Record;
 use crate::kafka::net::shared::ProducerShared;
 use crate::kafka::wire::batch::single_record_bytes_max;
 
-/// Keeps the core locked from one record to the next, until the driver has work to do or a record is not appended.
+/// Keeps the core locked from one record to the next, until the driver has work to do or a record
+/// is not appended.
 pub(super) struct Appender<'a> {
     shared: &'a ProducerShared,
     core: Option<MutexGuard<'a, ProducerCore>>,
@@ -24,8 +25,8 @@ impl<'a> Appender<'a> {
         Self { shared, core: None }
     }
 
-    /// Appends the record, or returns `Some(bytes)` if a new batch needs that much memory and it is unavailable. `sent_at` is when `send`
-    /// was called; the batch's age counts from `now`.
+    /// Appends the record, or returns `Some(bytes)` if a new batch needs that much memory and it is
+    /// unavailable. `sent_at` is when `send` was called; the batch's age counts from `now`.
     #[inline(always)]
     pub(super) fn append(
         &mut self,
@@ -45,19 +46,28 @@ impl<'a> Appender<'a> {
             return Err(failure::used_after_close());
         }
         if bytes_max > core.config().request_bytes_max {
-            return Err(failure::larger_than_request(bytes_max, core.config().request_bytes_max));
+            return Err(failure::larger_than_request(
+                bytes_max,
+                core.config().request_bytes_max,
+            ));
         }
         if bytes_max > core.config().buffer_bytes {
             return Err(failure::larger_than_buffer(bytes_max));
         }
         let append = Append {
             topic: record.topic,
-            partition: record.partition.or(by_key.filter(|_| !core.config().ignore_keys)),
+            partition: record
+                .partition
+                .or(by_key.filter(|_| !core.config().ignore_keys)),
             key: record.key,
             value: record.value,
             headers: record.headers,
             timestamp_ms: record.timestamp_ms,
-            tag: RecordTag { mark: record.mark, number: record.number, sent_at },
+            tag: RecordTag {
+                mark: record.mark,
+                number: record.number,
+                sent_at,
+            },
         };
         match core.append(&append, view, granted_bytes, now) {
             Appended::Done { wake: false } => self.core = Some(core),
@@ -67,7 +77,11 @@ impl<'a> Appender<'a> {
             }
             Appended::NeedsMemory { bytes } => {
                 let (total_bytes, _) = core.memory_bytes();
-                return if bytes > total_bytes { Err(failure::more_than_buffer(bytes, total_bytes)) } else { Ok(Some(bytes)) };
+                return if bytes > total_bytes {
+                    Err(failure::more_than_buffer(bytes, total_bytes))
+                } else {
+                    Ok(Some(bytes))
+                };
             }
         }
         Ok(None)

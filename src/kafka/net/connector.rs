@@ -21,9 +21,13 @@ pub trait Connector: Clone + Debug + Send + Sync + 'static {
     /// The type of an open connection.
     type Stream: AsyncRead + AsyncWrite + Debug + Send + Unpin + 'static;
 
-    /// Connects to a listener. `attempt` counts the earlier attempts to this node; if the host has several addresses, each attempt uses the
-    /// next (Java: `client.dns.lookup=use_all_dns_ips`).
-    fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<Self::Stream>> + Send + 'static;
+    /// Connects to a listener. `attempt` counts the earlier attempts to this node; if the host has
+    /// several addresses, each attempt uses the next (Java: `client.dns.lookup=use_all_dns_ips`).
+    fn connect(
+        &self,
+        address: HostPort,
+        attempt: u32,
+    ) -> impl Future<Output = io::Result<Self::Stream>> + Send + 'static;
 }
 
 /// Plain TCP, without Nagle's delay and with keep-alive probes.
@@ -34,13 +38,21 @@ pub(crate) struct TcpConnector {
 }
 
 impl TcpConnector {
-    /// Creates a connector with these socket buffer sizes (`send.buffer.bytes`, `receive.buffer.bytes`). `None`: the system default.
+    /// Creates a connector with these socket buffer sizes (`send.buffer.bytes`,
+    /// `receive.buffer.bytes`). `None`: the system default.
     pub(crate) fn new(send_buffer_bytes: Option<u32>, receive_buffer_bytes: Option<u32>) -> Self {
-        Self { send_buffer_bytes, receive_buffer_bytes }
+        Self {
+            send_buffer_bytes,
+            receive_buffer_bytes,
+        }
     }
 
     async fn open(self, target: SocketAddr) -> io::Result<TcpStream> {
-        let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        let socket = if target.is_ipv4() {
+            TcpSocket::new_v4()
+        } else {
+            TcpSocket::new_v6()
+        }?;
         exhausted::check_reserve(&socket)?;
         // Set the buffers before connecting, because the handshake negotiates the window.
         if let Some(bytes) = self.send_buffer_bytes {
@@ -53,8 +65,12 @@ impl TcpConnector {
         stream.set_nodelay(true)?;
         socket2::SockRef::from(&stream).set_keepalive(true)?;
         if stream.local_addr()? == target {
-            // TCP self-connect, which can happen on a free port in the ephemeral range. No broker is listening.
-            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "connected to itself"));
+            // TCP self-connect, which can happen on a free port in the ephemeral range. No broker
+            // is listening.
+            return Err(io::Error::new(
+                io::ErrorKind::ConnectionRefused,
+                "connected to itself",
+            ));
         }
         Ok(stream)
     }
@@ -63,9 +79,14 @@ impl TcpConnector {
 impl Connector for TcpConnector {
     type Stream = TcpStream;
 
-    fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<TcpStream>> + Send + 'static {
+    fn connect(
+        &self,
+        address: HostPort,
+        attempt: u32,
+    ) -> impl Future<Output = io::Result<TcpStream>> + Send + 'static {
         let tcp = *self;
-        async move { tcp.open(resolve(&address, attempt).await?).await }.inspect_err(exhausted::record)
+        async move { tcp.open(resolve(&address, attempt).await?).await }
+            .inspect_err(exhausted::record)
     }
 }
 
@@ -83,32 +104,68 @@ impl BrokerConnector {
     }
 
     /// Connects, and returns the SASL session if it will need re-authentication.
-    pub(super) async fn open(self, address: HostPort, resolver: Arc<Resolver>) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
-        let connecting = async { self.tcp.open(resolver.next(&address).await?).await.inspect_err(exhausted::record) };
-        let log = |error: &io::Error| tracing::info!("{} cannot connect to {address}: {error}", self.identity.client_id);
+    pub(super) async fn open(
+        self,
+        address: HostPort,
+        resolver: Arc<Resolver>,
+    ) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
+        let connecting = async {
+            self.tcp
+                .open(resolver.next(&address).await?)
+                .await
+                .inspect_err(exhausted::record)
+        };
+        let log = |error: &io::Error| {
+            tracing::info!(
+                "{} cannot connect to {address}: {error}",
+                self.identity.client_id
+            )
+        };
         let stream = connecting.await.inspect_err(log)?;
         resolver.connected(&address);
         self.secure(stream, &address.host).await
     }
 
-    async fn secure(&self, stream: TcpStream, host: &str) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
+    async fn secure(
+        &self,
+        stream: TcpStream,
+        host: &str,
+    ) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
         let client_id = StrBytes::from_string(self.identity.client_id.to_string());
-        self.identity.security.open(stream, host, &client_id).await.map_err(io::Error::other)
+        self.identity
+            .security
+            .open(stream, host, &client_id)
+            .await
+            .map_err(io::Error::other)
     }
 }
 
 impl Connector for BrokerConnector {
     type Stream = Stream<TcpStream>;
 
-    fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<Stream<TcpStream>>> + Send + 'static {
+    fn connect(
+        &self,
+        address: HostPort,
+        attempt: u32,
+    ) -> impl Future<Output = io::Result<Stream<TcpStream>>> + Send + 'static {
         let this = self.clone();
-        async move { Ok(this.secure(this.tcp.connect(address.clone(), attempt).await?, &address.host).await?.0) }
+        async move {
+            Ok(this
+                .secure(
+                    this.tcp.connect(address.clone(), attempt).await?,
+                    &address.host,
+                )
+                .await?
+                .0)
+        }
     }
 }
 
 async fn resolve(address: &HostPort, attempt: u32) -> io::Result<SocketAddr> {
     let addresses = look_up(&address.host, address.port).await?;
-    let position = (attempt as usize).checked_rem(addresses.len()).ok_or_else(|| unresolved(address))?;
+    let position = (attempt as usize)
+        .checked_rem(addresses.len())
+        .ok_or_else(|| unresolved(address))?;
     Ok(addresses[position])
 }
 
@@ -121,14 +178,23 @@ mod tests {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
         let open = async |send, receive| {
-            let stream = TcpConnector::new(send, receive).connect(address.clone(), 0).await.unwrap();
+            let stream = TcpConnector::new(send, receive)
+                .connect(address.clone(), 0)
+                .await
+                .unwrap();
             let socket = socket2::SockRef::from(&stream);
-            (socket.send_buffer_size().unwrap(), socket.recv_buffer_size().unwrap())
+            (
+                socket.send_buffer_size().unwrap(),
+                socket.recv_buffer_size().unwrap(),
+            )
         };
         let system = open(None, None).await;
         let small = open(Some(16_384), Some(8_192)).await;
         // Linux doubles the requested size.
-        assert!(small == (16_384, 8_192) || small == (32_768, 16_384), "{small:?}");
+        assert!(
+            small == (16_384, 8_192) || small == (32_768, 16_384),
+            "{small:?}"
+        );
         assert_ne!(system, small);
     }
 }

@@ -15,7 +15,10 @@ pub(super) struct Doorbell {
 
 impl Doorbell {
     pub(super) fn new() -> Self {
-        Self { driver: AtomicWaker::new(), is_rung: AtomicBool::new(false) }
+        Self {
+            driver: AtomicWaker::new(),
+            is_rung: AtomicBool::new(false),
+        }
     }
 
     /// Wakes the driver. Only the first ring since its last pass calls the waker.
@@ -25,7 +28,8 @@ impl Doorbell {
         }
     }
 
-    /// Registers the driver's waker at the start of a pass, before it reads any state. A later ring causes another pass.
+    /// Registers the driver's waker at the start of a pass, before it reads any state. A later ring
+    /// causes another pass.
     pub(super) fn listen(&self, waker: &Waker) {
         self.driver.register(waker);
         self.is_rung.store(false, Ordering::Release);

@@ -1,7 +1,7 @@
 //! Runs the sockets and timers of one producer in a single task.
 //!
-//! Each pass polls all sockets, runs the core and performs its actions; the core makes all protocol decisions. Read buffers are shared per
-//! thread, so idle connections hold none.
+//! Each pass polls all sockets, runs the core and performs its actions; the core makes all protocol
+//! decisions. Read buffers are shared per thread, so idle connections hold none.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -33,7 +33,13 @@ pub(super) struct Driver<S> {
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
     pub(super) fn new(shared: Arc<ProducerShared>, connect: Connect<S>) -> Self {
-        Self { shared, connect, links: Vec::new(), timer: None, timer_at: None }
+        Self {
+            shared,
+            connect,
+            links: Vec::new(),
+            timer: None,
+            timer_at: None,
+        }
     }
 
     pub(super) async fn run(mut self) {
@@ -54,13 +60,21 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             self.links.retain(|link| !link.is_closed());
             let (output, next, is_done) = self.run_core(events);
             let has_actions = !output.actions.is_empty();
-            self.shared.dispatch(output, |actions| perform(&self.connect, &mut self.links, &self.shared.clock, actions));
+            self.shared.dispatch(output, |actions| {
+                perform(&self.connect, &mut self.links, &self.shared.clock, actions)
+            });
             let ended = self.shared.clock.now();
-            self.shared.busy_us.fetch_add(micros(ended.since(std::mem::replace(&mut began, ended))), Ordering::Relaxed);
+            self.shared.busy_us.fetch_add(
+                micros(ended.since(std::mem::replace(&mut began, ended))),
+                Ordering::Relaxed,
+            );
             if is_done {
                 return Poll::Ready(());
             }
-            if !has_actions && self.wait_until(next, context).is_pending() && !self.shared.bell.is_rung() {
+            if !has_actions
+                && self.wait_until(next, context).is_pending()
+                && !self.shared.bell.is_rung()
+            {
                 return Poll::Pending;
             }
         }
@@ -80,7 +94,9 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             match event {
                 LinkEvent::Connected(node, id) => core.on_connected(node, id, now),
                 LinkEvent::ConnectFailed(node, id, _) => core.on_connect_failed(node, id, now),
-                LinkEvent::AuthFailed(node, id, failure, _) => core.on_refused(node, id, failure, now),
+                LinkEvent::AuthFailed(node, id, failure, _) => {
+                    core.on_refused(node, id, failure, now)
+                }
                 LinkEvent::Disconnected(node, id, _) => core.on_disconnected(node, id, now),
                 LinkEvent::Written(node, id) => core.on_written(node, id, now),
                 LinkEvent::Frame(node, id, frame) => core.on_frame(node, id, frame, now),
@@ -88,7 +104,12 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             }
         }
         let next = core.turn(now);
-        let is_done = core.is_closing() && (core.is_drained() || self.shared.close_deadline().is_some_and(|deadline| now >= deadline));
+        let is_done = core.is_closing()
+            && (core.is_drained()
+                || self
+                    .shared
+                    .close_deadline()
+                    .is_some_and(|deadline| now >= deadline));
         if is_done {
             core.shut_down(now);
         }
@@ -101,7 +122,9 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             return Poll::Pending;
         };
         let deadline = self.shared.clock.instant_of(at);
-        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
+        let timer = self
+            .timer
+            .get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
         if self.timer_at != Some(at) {
             timer.as_mut().reset(deadline);
             self.timer_at = Some(at);
@@ -120,7 +143,12 @@ where
 {
     for action in actions {
         match action {
-            Action::Connect(ConnectAttempt { id, node, address, attempt }) => {
+            Action::Connect(ConnectAttempt {
+                id,
+                node,
+                address,
+                attempt,
+            }) => {
                 push_compact(links, Link::new(id, node, connect(address, attempt)));
             }
             Action::Write { connection, frame } => {

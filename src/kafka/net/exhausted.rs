@@ -1,7 +1,8 @@
-//! Counts connections that failed for lack of file descriptors, which is the load generator's fault and not the cluster's. Also reserves
-//! the last descriptors, so that results can still be written.
+//! Counts connections that failed for lack of file descriptors, which is the load generator's fault
+//! and not the cluster's. Also reserves the last descriptors, so that results can still be written.
 //!
-//! The count is process-wide, like the limit. `connector` and `rpc` record failures, and `engine::generator` reports the count.
+//! The count is process-wide, like the limit. `connector` and `rpc` record failures, and
+//! `engine::generator` reports the count.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -10,7 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
-/// Maximum number of descriptors reserved for results, logs and the container engine. At most half the limit is reserved.
+/// Maximum number of descriptors reserved for results, logs and the container engine. At most half
+/// the limit is reserved.
 const RESERVED_MAX: u64 = 64;
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
@@ -24,12 +26,18 @@ pub(super) fn record(error: &io::Error) {
 /// Fails with EMFILE if the socket uses a reserved descriptor.
 pub(super) fn check_reserve(socket: &impl AsRawFd) -> io::Result<()> {
     let is_reserved = is_reserved(socket.as_raw_fd(), getrlimit(Resource::Nofile).current);
-    if is_reserved { Err(Errno::MFILE.into()) } else { Ok(()) }
+    if is_reserved {
+        Err(Errno::MFILE.into())
+    } else {
+        Ok(())
+    }
 }
 
 /// The system assigns the lowest free descriptor, so its number shows how many files are open.
 fn is_reserved(number: i32, limit: Option<u64>) -> bool {
-    limit.zip(u64::try_from(number).ok()).is_some_and(|(limit, number)| number >= limit - RESERVED_MAX.min(limit / 2))
+    limit
+        .zip(u64::try_from(number).ok())
+        .is_some_and(|(limit, number)| number >= limit - RESERVED_MAX.min(limit / 2))
 }
 
 /// The number of connections that have failed for lack of file descriptors.
@@ -38,7 +46,10 @@ pub(crate) fn refused() -> u64 {
 }
 
 fn is_exhaustion(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+    matches!(
+        Errno::from_io_error(error),
+        Some(Errno::MFILE | Errno::NFILE)
+    )
 }
 
 #[cfg(test)]
@@ -48,7 +59,10 @@ mod tests {
     #[test]
     fn the_last_descriptors_are_reserved() {
         let first = |limit: u64| (0..100_000).find(|number| is_reserved(*number, Some(limit)));
-        assert_eq!([first(1_024), first(100), first(26)], [Some(960), Some(50), Some(13)]);
+        assert_eq!(
+            [first(1_024), first(100), first(26)],
+            [Some(960), Some(50), Some(13)]
+        );
         assert!(!is_reserved(100_000, None));
     }
 

@@ -1,7 +1,9 @@
-//! One connection of a producer: connects, reads, writes and re-authenticates (KIP-368). Polled by `driver`.
+//! One connection of a producer: connects, reads, writes and re-authenticates (KIP-368). Polled by
+//! `driver`.
 //!
-//! As in Java, re-authentication starts with the first request after most of the session has passed. That request waits for it, under its
-//! own timeout, while responses to earlier requests are still delivered.
+//! As in Java, re-authentication starts with the first request after most of the session has
+//! passed. That request waits for it, under its own timeout, while responses to earlier requests
+//! are still delivered.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -87,66 +89,127 @@ impl<S> Open<S> {
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
     pub(super) fn new(id: ConnectionId, node: BrokerId, connecting: Connecting<S>) -> Self {
-        Self { id, node, state: LinkState::Connecting(connecting), outgoing: VecDeque::new() }
+        Self {
+            id,
+            node,
+            state: LinkState::Connecting(connecting),
+            outgoing: VecDeque::new(),
+        }
     }
 
     pub(super) fn is_closed(&self) -> bool {
         matches!(self.state, LinkState::Closed)
     }
 
-    /// Queues a request. Re-authentication can start only between frames, so it requires an empty queue.
+    /// Queues a request. Re-authentication can start only between frames, so it requires an empty
+    /// queue.
     pub(super) fn send(&mut self, frame: OutgoingFrame, clock: &Clock) {
-        let is_due = matches!(&self.state, LinkState::Open(Open { session: Some((due, _)), .. }) if clock.now() >= *due);
+        let is_due = matches!(
+            &self.state,
+            LinkState::Open(Open { session: Some((due, _)), .. }) if clock.now() >= *due
+        );
         if is_due
             && self.outgoing.is_empty()
-            && let LinkState::Open(Open { mut stream, mut reader, session: Some((_, session)), .. }) =
-                mem::replace(&mut self.state, LinkState::Closed)
+            && let LinkState::Open(Open {
+                mut stream,
+                mut reader,
+                session: Some((_, session)),
+                ..
+            }) = mem::replace(&mut self.state, LinkState::Closed)
         {
             let clock = clock.clone();
             let (sender, responses) = mpsc::channel();
             let login = async move {
-                let session = session.renew(&mut stream, &mut reader, move |frame| drop(sender.send(frame))).await;
-                Ok(Open::new(stream, reader, session.map_err(io::Error::other)?, &clock))
+                let session = session
+                    .renew(&mut stream, &mut reader, move |frame| {
+                        drop(sender.send(frame))
+                    })
+                    .await;
+                Ok(Open::new(
+                    stream,
+                    reader,
+                    session.map_err(io::Error::other)?,
+                    &clock,
+                ))
             };
-            self.state = LinkState::Reauthenticating { login: Box::pin(login), responses };
+            self.state = LinkState::Reauthenticating {
+                login: Box::pin(login),
+                responses,
+            };
         }
         self.outgoing.reserve_exact(1);
         self.outgoing.push_back(frame);
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) {
+    pub(super) fn poll(
+        &mut self,
+        context: &mut Context<'_>,
+        clock: &Clock,
+        events: &mut Vec<LinkEvent>,
+    ) {
         let node = self.node;
         let id = self.id;
-        let Poll::Ready(Err(end)) = self.advance(context, clock, events) else { return };
+        let Poll::Ready(Err(end)) = self.advance(context, clock, events) else {
+            return;
+        };
         events.push(match end {
             LinkEnd::Malformed => return events.push(LinkEvent::Malformed(node, id)),
             LinkEnd::AuthFailed(failure, cause) => LinkEvent::AuthFailed(node, id, failure, cause),
-            LinkEnd::Lost(cause) if matches!(self.state, LinkState::Connecting(_)) => LinkEvent::ConnectFailed(node, id, cause),
+            LinkEnd::Lost(cause) if matches!(self.state, LinkState::Connecting(_)) => {
+                LinkEvent::ConnectFailed(node, id, cause)
+            }
             LinkEnd::Lost(cause) => LinkEvent::Disconnected(node, id, cause),
         });
         self.state = LinkState::Closed;
     }
 
-    fn advance(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) -> Poll<Result<(), LinkEnd>> {
+    fn advance(
+        &mut self,
+        context: &mut Context<'_>,
+        clock: &Clock,
+        events: &mut Vec<LinkEvent>,
+    ) -> Poll<Result<(), LinkEnd>> {
         let node = self.node;
         let id = self.id;
         match &mut self.state {
             LinkState::Connecting(connecting) => {
                 let (stream, session) = ready!(connecting.as_mut().poll(context))?;
-                self.state = LinkState::Open(Open::new(stream, FrameReader::default(), session, clock));
+                self.state =
+                    LinkState::Open(Open::new(stream, FrameReader::default(), session, clock));
                 events.push(LinkEvent::Connected(node, id));
             }
             LinkState::Reauthenticating { login, responses } => {
                 let polled = login.as_mut().poll(context);
-                events.extend(responses.try_iter().map(|frame| LinkEvent::Frame(node, id, frame)));
+                events.extend(
+                    responses
+                        .try_iter()
+                        .map(|frame| LinkEvent::Frame(node, id, frame)),
+                );
                 self.state = LinkState::Open(ready!(polled)?);
             }
             LinkState::Open(_) | LinkState::Closed => {}
         }
-        let LinkState::Open(Open { stream, reader, is_unflushed, .. }) = &mut self.state else { return Poll::Pending };
-        // As in Java, read first, so that a failing write does not lose responses that have arrived.
-        poll_read(stream, reader, context, |frame| events.push(LinkEvent::Frame(node, id, frame)))?;
-        Poll::Ready(poll_write(stream, &mut self.outgoing, is_unflushed, context, || events.push(LinkEvent::Written(node, id))))
+        let LinkState::Open(Open {
+            stream,
+            reader,
+            is_unflushed,
+            ..
+        }) = &mut self.state
+        else {
+            return Poll::Pending;
+        };
+        // As in Java, read first, so that a failing write does not lose responses that have
+        // arrived.
+        poll_read(stream, reader, context, |frame| {
+            events.push(LinkEvent::Frame(node, id, frame))
+        })?;
+        Poll::Ready(poll_write(
+            stream,
+            &mut self.outgoing,
+            is_unflushed,
+            context,
+            || events.push(LinkEvent::Written(node, id)),
+        ))
     }
 }
 
@@ -158,7 +221,10 @@ enum LinkEnd {
 
 impl LinkEnd {
     fn closed() -> Self {
-        Self::Lost((FailedAt::Established, "the connection was closed by the other side".to_owned()))
+        Self::Lost((
+            FailedAt::Established,
+            "the connection was closed by the other side".to_owned(),
+        ))
     }
 }
 
@@ -174,7 +240,9 @@ impl From<io::Error> for LinkEnd {
 
 /// The TLS or SASL failure that ended a connection, if that was the cause.
 fn auth_failure_in(error: &io::Error) -> Option<Failure> {
-    let at_connect = error.get_ref().and_then(|inner| inner.downcast_ref::<HandshakeError>());
+    let at_connect = error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<HandshakeError>());
     match at_connect {
         Some(cause) => cause.is_authentication().then(|| cause.to_failure()),
         None => HandshakeError::refusal_in(error).map(|cause| cause.to_failure()),
@@ -265,29 +333,62 @@ mod tests {
         let (readable, mut peer) = duplex(64);
         peer.write_all(b"\0\0\0\x04good").await.unwrap();
         let (broken, _) = duplex(64);
-        let outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
+        let outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(
+            &b"a request"[..],
+        ))]);
         let clock = Clock::manual();
-        let state = LinkState::Open(Open::new(tokio::io::join(readable, broken), FrameReader::default(), None, &clock));
-        let mut link = Link { id: ConnectionId(1), node: BrokerId(1), state, outgoing };
+        let state = LinkState::Open(Open::new(
+            tokio::io::join(readable, broken),
+            FrameReader::default(),
+            None,
+            &clock,
+        ));
+        let mut link = Link {
+            id: ConnectionId(1),
+            node: BrokerId(1),
+            state,
+            outgoing,
+        };
         let mut events = Vec::new();
-        link.poll(&mut Context::from_waker(std::task::Waker::noop()), &clock, &mut events);
-        assert!(matches!(&events[..], [LinkEvent::Frame(_, _, frame), LinkEvent::Disconnected(..)] if &frame[..] == b"good"));
+        link.poll(
+            &mut Context::from_waker(std::task::Waker::noop()),
+            &clock,
+            &mut events,
+        );
+        assert!(matches!(
+            &events[..],
+            [
+                LinkEvent::Frame(_, _, frame), LinkEvent::Disconnected(..)
+            ] if &frame[..] == b"good"
+        ));
     }
 
     #[tokio::test]
     async fn buffered_data_is_flushed_later_without_another_write() {
-        // A stream that buffers writes until a flush, as TLS may. It cannot be flushed while the pipe is full.
+        // A stream that buffers writes until a flush, as TLS may. It cannot be flushed while the
+        // pipe is full.
         let (mut pipe, mut peer) = duplex(64);
         pipe.write_all(&[0; 64]).await.unwrap();
         let mut stream = BufWriter::new(pipe);
-        let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
+        let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(
+            &b"a request"[..],
+        ))]);
         let mut is_unflushed = false;
         for can_send in [false, true] {
             if can_send {
                 peer.read_exact(&mut [0; 64]).await.unwrap();
             }
             let mut context = Context::from_waker(std::task::Waker::noop());
-            assert!(poll_write(&mut stream, &mut outgoing, &mut is_unflushed, &mut context, || {}).is_ok());
+            assert!(
+                poll_write(
+                    &mut stream,
+                    &mut outgoing,
+                    &mut is_unflushed,
+                    &mut context,
+                    || {}
+                )
+                .is_ok()
+            );
             assert_eq!((outgoing.len(), is_unflushed), (0, !can_send));
         }
         drop(stream);

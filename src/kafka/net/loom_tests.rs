@@ -54,7 +54,8 @@ async fn drive(bell: &doorbell::Doorbell, core: &Mutex<u32>, wanted: u32) {
 
 #[test]
 fn the_driver_misses_no_record() {
-    // Three threads have too many interleavings to try them all. Loom recommends a small preemption bound, which finds most bugs.
+    // Three threads have too many interleavings to try them all. Loom recommends a small preemption
+    // bound, which finds most bugs.
     let mut model = loom::model::Builder::new();
     model.preemption_bound = Some(2);
     model.check(|| {

@@ -1,7 +1,8 @@
 //! Sockets and timers for the producer and for admin requests. Every wait has a timeout.
 //!
-//! [`producer::Producer`] is the load-generating client, with one driver task each. [`rpc`] sends admin requests, [`traffic`] counts them,
-//! [`exhausted`] counts connections that failed for lack of file descriptors, and [`security`] implements TLS and SASL.
+//! [`producer::Producer`] is the load-generating client, with one driver task each. [`rpc`] sends
+//! admin requests, [`traffic`] counts them, [`exhausted`] counts connections that failed for lack
+//! of file descriptors, and [`security`] implements TLS and SASL.
 
 mod appender;
 pub mod connector;

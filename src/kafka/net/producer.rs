@@ -1,7 +1,7 @@
 //! The producer's public handle: `send`, `close` and a view of its state.
 //!
-//! As in Java's `KafkaProducer.doSend`, the waits for metadata and memory share one `max.block.ms` budget. The observer receives the
-//! outcome of every appended record exactly once.
+//! As in Java's `KafkaProducer.doSend`, the waits for metadata and memory share one `max.block.ms`
+//! budget. The observer receives the outcome of every appended record exactly once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -67,14 +67,16 @@ pub(crate) struct ClientView {
     pub(crate) partition_counts: Vec<(TopicName, u32)>,
     /// Free `buffer.memory`.
     pub(crate) buffer_free_bytes: usize,
-    /// For each partition with waiting records: topic, partition, mark of the oldest record, and record count.
+    /// For each partition with waiting records: topic, partition, mark of the oldest record, and
+    /// record count.
     pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64, usize)>,
 }
 
 /// What keeps a client from sending.
 #[derive(Debug)]
 pub(crate) struct Obstacles {
-    /// The throttle time of a broker that has throttled this client within the last second; otherwise 0.
+    /// The throttle time of a broker that has throttled this client within the last second;
+    /// otherwise 0.
     pub(crate) throttle_ms: u32,
     /// Since they were last taken.
     pub(crate) problems: Problems,
@@ -83,8 +85,8 @@ pub(crate) struct Obstacles {
     pub(crate) memory_by_leader: BTreeMap<Option<BrokerId>, u64>,
 }
 
-/// A handle to a producer; clones share the client. If the last handle is dropped without [`Producer::close`], the client ends and its
-/// pending records fail.
+/// A handle to a producer; clones share the client. If the last handle is dropped without
+/// [`Producer::close`], the client ends and its pending records fail.
 #[derive(Clone, Debug)]
 pub struct Producer {
     shared: Arc<ProducerShared>,
@@ -104,8 +106,8 @@ impl Drop for LastHandle {
 }
 
 impl Producer {
-    /// Starts a producer over TCP with the identity's security settings, and spawns its driver on the current tokio runtime. Returns before
-    /// any I/O happens.
+    /// Starts a producer over TCP with the identity's security settings, and spawns its driver on
+    /// the current tokio runtime. Returns before any I/O happens.
     #[must_use]
     pub fn start(
         config: ProducerConfig,
@@ -115,7 +117,15 @@ impl Producer {
         seed: u64,
         observer: Arc<dyn ClientObserver>,
     ) -> Self {
-        Self::start_resolving(Arc::new(NameCache::new(clock.clone(), None, None)), config, bootstrap, client.into(), clock, seed, observer)
+        Self::start_resolving(
+            Arc::new(NameCache::new(clock.clone(), None, None)),
+            config,
+            bootstrap,
+            client.into(),
+            clock,
+            seed,
+            observer,
+        )
     }
 
     pub(crate) fn start_resolving(
@@ -132,7 +142,17 @@ impl Producer {
         let tcp = TcpConnector::new(config.send_buffer_bytes, config.receive_buffer_bytes);
         let connector = BrokerConnector::new(tcp, identity);
         let core = ProducerCore::new(config, bootstrap, &client_id, seed);
-        Self::spawn(Box::new(move |address, _| connector.clone().open(address, Arc::clone(&resolver)).boxed()), core, clock, observer)
+        Self::spawn(
+            Box::new(move |address, _| {
+                connector
+                    .clone()
+                    .open(address, Arc::clone(&resolver))
+                    .boxed()
+            }),
+            core,
+            clock,
+            observer,
+        )
     }
 
     /// Like `start`, but over any connector and without SASL re-authentication.
@@ -147,18 +167,31 @@ impl Producer {
         observer: Arc<dyn ClientObserver>,
     ) -> Self {
         let core = ProducerCore::new(config, bootstrap, client_id, seed);
-        let connect = move |address, attempt| connector.connect(address, attempt).map_ok(|stream| (stream, None)).boxed();
+        let connect = move |address, attempt| {
+            connector
+                .connect(address, attempt)
+                .map_ok(|stream| (stream, None))
+                .boxed()
+        };
         Self::spawn(Box::new(connect), core, clock, observer)
     }
 
-    fn spawn<S>(connect: Connect<S>, core: ProducerCore, clock: Clock, observer: Arc<dyn ClientObserver>) -> Self
+    fn spawn<S>(
+        connect: Connect<S>,
+        core: ProducerCore,
+        clock: Clock,
+        observer: Arc<dyn ClientObserver>,
+    ) -> Self
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
         let shared = Arc::new(ProducerShared::new(core, clock, observer));
         tokio::spawn(Driver::new(Arc::clone(&shared), connect).run());
         let last_handle = Arc::new(LastHandle(Arc::clone(&shared)));
-        Self { shared, _last_handle: last_handle }
+        Self {
+            shared,
+            _last_handle: last_handle,
+        }
     }
 
     /// See [`ViewPool`].
@@ -167,8 +200,9 @@ impl Producer {
         self
     }
 
-    /// Returns a function that appends a few consecutive records, if that needs no waiting. It loads the metadata once, and keeps the client
-    /// locked while records join a batch that is not full. Drop it before any other call to the producer.
+    /// Returns a function that appends a few consecutive records, if that needs no waiting. It
+    /// loads the metadata once, and keeps the client locked while records join a batch that is not
+    /// full. Drop it before any other call to the producer.
     ///
     /// After [`TrySendError::WouldBlock`], use [`Producer::send`].
     pub fn burst(&self) -> impl FnMut(Moment, &Record<'_>) -> Result<(), TrySendError> {
@@ -177,16 +211,28 @@ impl Producer {
         #[inline(always)]
         move |now, record| {
             self.validate(record).map_err(TrySendError::Failed)?;
-            let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
-            match appender.append(now, now, record, view, None).map_err(TrySendError::Failed)? {
+            let Some(view) = known_topic(&snapshot, record) else {
+                return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
+            };
+            match appender
+                .append(now, now, record, view, None)
+                .map_err(TrySendError::Failed)?
+            {
                 None => Ok(()),
                 Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
             }
         }
     }
 
-    /// Calls `fill` with the client locked, if the topic has an [`OpenBatch`] for values of up to `value_bytes`.
-    pub fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
+    /// Calls `fill` with the client locked, if the topic has an [`OpenBatch`] for values of up to
+    /// `value_bytes`.
+    pub fn fill_open_batch(
+        &self,
+        now: Moment,
+        topic: &TopicName,
+        value_bytes: usize,
+        fill: impl FnOnce(OpenBatch<'_>),
+    ) {
         if !self.shared.is_closing()
             && let Some(batch) = self.shared.core().open_batch(topic, value_bytes, now)
         {
@@ -204,13 +250,32 @@ impl Producer {
         let deadline = called_at + self.shared.core().config().block_max;
         let view = match self.known_topic(record) {
             Some(view) => view,
-            None => self.report_wait(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
+            None => self.report_wait(
+                BlockedOn::Metadata,
+                called_at,
+                self.wait_for_topic(record, deadline).await,
+            )?,
         };
-        let append = |granted| Appender::new(&self.shared).append(called_at, self.shared.clock.now(), record, &view, granted);
-        let Some(bytes) = append(None)? else { return Ok(()) };
+        let append = |granted| {
+            Appender::new(&self.shared).append(
+                called_at,
+                self.shared.clock.now(),
+                record,
+                &view,
+                granted,
+            )
+        };
+        let Some(bytes) = append(None)? else {
+            return Ok(());
+        };
         let waiting_since = self.shared.clock.now();
-        let granted = self.report_wait(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
-        // With memory granted, an append fails only if the client is closing. Unused memory may go to the next waiter.
+        let granted = self.report_wait(
+            BlockedOn::Memory,
+            waiting_since,
+            self.wait_for_memory(bytes, deadline).await,
+        )?;
+        // With memory granted, an append fails only if the client is closing. Unused memory may go
+        // to the next waiter.
         let appended = append(Some(granted));
         self.shared.memory_granted.notify_waiters();
         appended.map(|_| ())
@@ -226,9 +291,18 @@ impl Producer {
         }
     }
 
-    fn report_wait<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {
+    fn report_wait<T>(
+        &self,
+        on: BlockedOn,
+        since: Moment,
+        result: Result<T, Failure>,
+    ) -> Result<T, Failure> {
         let now = self.shared.clock.now();
-        let event = ClientEvent::Blocked { on, took: now.since(since), satisfied: result.is_ok() };
+        let event = ClientEvent::Blocked {
+            on,
+            took: now.since(since),
+            satisfied: result.is_ok(),
+        };
         self.shared.observer.event(now, &event);
         result
     }
@@ -239,7 +313,11 @@ impl Producer {
     }
 
     /// Java: `waitOnMetadata`. Requests another update after each one that lacks the topic.
-    async fn wait_for_topic(&self, record: &Record<'_>, deadline: Moment) -> Result<Arc<TopicView>, Failure> {
+    async fn wait_for_topic(
+        &self,
+        record: &Record<'_>,
+        deadline: Moment,
+    ) -> Result<Arc<TopicView>, Failure> {
         let topic = record.topic;
         let mut versions = self.shared.cell.watch();
         // Ignore earlier authentication failures; this record triggers its own attempt.
@@ -251,7 +329,8 @@ impl Producer {
         loop {
             let requested = {
                 let mut core = self.shared.core();
-                // The core may have metadata that is not published yet. Another request would cost an update and a backoff.
+                // The core may have metadata that is not published yet. Another request would cost
+                // an update and a backoff.
                 if let Some(view) = known_topic(core.snapshot(), record)
                     && is_first
                 {
@@ -261,7 +340,10 @@ impl Producer {
             };
             is_first = false;
             self.shared.wake();
-            let updated = timeout_at(self.shared.clock.instant_of(deadline), versions.wait_for(|version| *version > requested));
+            let updated = timeout_at(
+                self.shared.clock.instant_of(deadline),
+                versions.wait_for(|version| *version > requested),
+            );
             let is_updated = tokio::select! {
                 () = self.shared.closing.cancelled() => return Err(failure::closed_while_sending()),
                 Ok(()) = auth_failures.changed() => {
@@ -284,22 +366,32 @@ impl Producer {
         }
     }
 
-    /// The timeout failure. If a response arrived at the deadline (`is_updated`), its error is the cause only if it is retriable, as in
-    /// Java.
+    /// The timeout failure. If a response arrived at the deadline (`is_updated`), its error is the
+    /// cause only if it is retriable, as in Java.
     fn metadata_timeout(&self, record: &Record<'_>, is_updated: bool) -> Failure {
         let (cause, block_max) = {
             let core = self.shared.core();
-            let cause = core.topic_error(record.topic).filter(|cause| !is_updated || cause.is_retriable());
+            let cause = core
+                .topic_error(record.topic)
+                .filter(|cause| !is_updated || cause.is_retriable());
             (cause, core.config().block_max)
         };
-        match (record.partition, self.shared.cell.load().partition_count(record.topic)) {
-            (Some(partition), Some(count @ 1..)) => failure::partition_not_present(record.topic, partition, count, block_max, cause),
+        match (
+            record.partition,
+            self.shared.cell.load().partition_count(record.topic),
+        ) {
+            (Some(partition), Some(count @ 1..)) => {
+                failure::partition_not_present(record.topic, partition, count, block_max, cause)
+            }
             _ => failure::topic_not_present(record.topic, block_max, cause),
         }
     }
 
     async fn wait_for_memory(&self, bytes: usize, deadline: Moment) -> Result<usize, Failure> {
-        let waiter = MemoryWaiter { shared: &self.shared, ticket: self.shared.core().queue_for_memory(bytes) };
+        let waiter = MemoryWaiter {
+            shared: &self.shared,
+            ticket: self.shared.core().queue_for_memory(bytes),
+        };
         self.shared.wake();
         let granted = async {
             loop {
@@ -312,16 +404,20 @@ impl Producer {
         };
         tokio::select! {
             () = self.shared.closing.cancelled() => Err(failure::closed_while_allocating()),
-            granted = timeout_at(self.shared.clock.instant_of(deadline), granted) => granted.map_err(|_| {
+            granted = timeout_at(
+                self.shared.clock.instant_of(deadline), granted
+            ) => granted.map_err(|_| {
                 let core = self.shared.core();
                 let (total, free) = core.memory_bytes();
-                failure::buffer_exhausted(bytes, core.config().block_max, total, free, core.config().batch_bytes)
+                failure::buffer_exhausted(
+                    bytes, core.config().block_max, total, free, core.config().batch_bytes
+                )
             }),
         }
     }
 
-    /// Sends the remaining records for at most `timeout`, then fails the rest. On return, every record has its outcome and the connections
-    /// are closed.
+    /// Sends the remaining records for at most `timeout`, then fails the rest. On return, every
+    /// record has its outcome and the connections are closed.
     pub async fn close(&self, timeout: Duration) {
         self.shared.begin_close(timeout);
         self.shared.finished.cancelled().await;
@@ -331,7 +427,11 @@ impl Producer {
     pub(crate) fn view(&self) -> ClientView {
         let now = self.shared.clock.now();
         let snapshot = self.shared.cell.load_full();
-        let partition_counts = snapshot.topics().iter().map(|(name, topic)| (name.clone(), topic.partition_count())).collect();
+        let partition_counts = snapshot
+            .topics()
+            .iter()
+            .map(|(name, topic)| (name.clone(), topic.partition_count()))
+            .collect();
         let core = self.shared.core();
         ClientView {
             metadata_age: core.last_successful_refresh().map(|last| now.since(last)),
@@ -343,7 +443,9 @@ impl Producer {
 
     /// The time that it has spent on requests and responses since the last call.
     pub(crate) fn take_busy_us(&self) -> u64 {
-        self.shared.busy_us.swap(0, std::sync::atomic::Ordering::Relaxed)
+        self.shared
+            .busy_us
+            .swap(0, std::sync::atomic::Ordering::Relaxed)
     }
 
     /// A request counts as waiting after `waiting_after`.
@@ -363,13 +465,17 @@ impl Producer {
 #[inline(always)]
 fn known_topic<'a>(snapshot: &'a Snapshot, record: &Record<'_>) -> Option<&'a Arc<TopicView>> {
     // A topic without partitions counts as unknown.
-    let view = snapshot.topic(record.topic).filter(|view| view.partition_count() > 0)?;
-    let has_partition =
-        record.partition.is_none_or(|partition| u32::try_from(partition.0).is_ok_and(|index| index < view.partition_count()));
+    let view = snapshot
+        .topic(record.topic)
+        .filter(|view| view.partition_count() > 0)?;
+    let has_partition = record.partition.is_none_or(|partition| {
+        u32::try_from(partition.0).is_ok_and(|index| index < view.partition_count())
+    });
     has_partition.then_some(view)
 }
 
-/// A position in the queue for memory. Dropping it leaves the queue, so that a cancelled `send` does not block others.
+/// A position in the queue for memory. Dropping it leaves the queue, so that a cancelled `send`
+/// does not block others.
 struct MemoryWaiter<'a> {
     shared: &'a ProducerShared,
     ticket: MemoryTicket,

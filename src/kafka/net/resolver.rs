@@ -1,7 +1,9 @@
-//! Resolves host names as the Java client does: the JVM caches each result, and the client tries a host's addresses in turn.
+//! Resolves host names as the Java client does: the JVM caches each result, and the client tries a
+//! host's addresses in turn.
 //!
-//! Java never uses the IPv6 addresses of a host that also has IPv4. Here they come last, until a connection has shown the broker's family,
-//! so that the producer reaches every broker that the admin client reaches.
+//! Java never uses the IPv6 addresses of a host that also has IPv4. Here they come last, until a
+//! connection has shown the broker's family, so that the producer reaches every broker that the
+//! admin client reaches.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -28,7 +30,8 @@ pub(crate) fn cache_ttl(config: &BTreeMap<String, String>) -> Option<i64> {
     config.get(DNS_CACHE_TTL)?.trim().parse().ok()
 }
 
-/// The time and the result of a host's last lookup. The lock makes concurrent clients share one lookup.
+/// The time and the result of a host's last lookup. The lock makes concurrent clients share one
+/// lookup.
 type CacheEntry = Arc<tokio::sync::Mutex<Option<(Moment, Vec<SocketAddr>)>>>;
 
 /// The producers of a group share one, like those of one JVM.
@@ -42,9 +45,20 @@ pub(crate) struct NameCache {
 }
 
 impl NameCache {
-    pub(crate) fn new(clock: Clock, ttl_seconds: Option<i64>, name_server: Option<SocketAddr>) -> Self {
-        let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs));
-        Self { clock, ttl, name_server, hosts: Mutex::default() }
+    pub(crate) fn new(
+        clock: Clock,
+        ttl_seconds: Option<i64>,
+        name_server: Option<SocketAddr>,
+    ) -> Self {
+        let ttl = ttl_seconds.map_or(DEFAULT_TTL, |seconds| {
+            u64::try_from(seconds).map_or(Duration::MAX, Duration::from_secs)
+        });
+        Self {
+            clock,
+            ttl,
+            name_server,
+            hosts: Mutex::default(),
+        }
     }
 
     /// The addresses, with port 0. Empty if the lookup has failed.
@@ -52,17 +66,24 @@ impl NameCache {
         let entry = Arc::clone(self.hosts.lock().entry(Arc::clone(host)).or_default());
         let mut entry = entry.lock().await;
         if let Some((at, addresses)) = &*entry
-            && self.clock.now().since(*at) < if addresses.is_empty() { NEGATIVE_TTL } else { self.ttl }
+            && self.clock.now().since(*at)
+                < if addresses.is_empty() {
+                    NEGATIVE_TTL
+                } else {
+                    self.ttl
+                }
         {
             return addresses.clone();
         }
         let found = match self.name_server {
-            Some(server) => {
-                query(Ipv4Addr::LOCALHOST.into(), server, host).await.map(|found| found.into_iter().map(|ip| (ip, 0).into()).collect())
-            }
+            Some(server) => query(Ipv4Addr::LOCALHOST.into(), server, host)
+                .await
+                .map(|found| found.into_iter().map(|ip| (ip, 0).into()).collect()),
             None => look_up(host, 0).await,
         };
-        let addresses = found.inspect_err(super::exhausted::record).unwrap_or_default();
+        let addresses = found
+            .inspect_err(super::exhausted::record)
+            .unwrap_or_default();
         entry.insert((self.clock.now(), addresses)).1.clone()
     }
 }
@@ -84,7 +105,10 @@ pub(super) struct Resolver {
 
 impl Resolver {
     pub(super) fn new(cache: Arc<NameCache>) -> Self {
-        Self { cache, brokers: Mutex::default() }
+        Self {
+            cache,
+            brokers: Mutex::default(),
+        }
     }
 
     pub(super) async fn next(&self, broker: &HostPort) -> io::Result<SocketAddr> {
@@ -94,7 +118,11 @@ impl Resolver {
         let mut attempts = self.brokers.lock().remove(broker).unwrap_or_default();
         if attempts.untried.is_empty() {
             attempts.untried = self.cache.addresses(&broker.host).await.into();
-            let has_same_family = |address: &SocketAddr| attempts.connected.is_some_and(|known| known.is_ipv4() == address.is_ipv4());
+            let has_same_family = |address: &SocketAddr| {
+                attempts
+                    .connected
+                    .is_some_and(|known| known.is_ipv4() == address.is_ipv4())
+            };
             if attempts.untried.iter().any(has_same_family) {
                 attempts.untried.retain(has_same_family);
             }
@@ -102,8 +130,17 @@ impl Resolver {
                 attempts.untried.pop_front();
             }
         }
-        let mut address = attempts.untried.pop_front().ok_or_else(|| unresolved(broker))?;
-        self.brokers.lock().insert(broker.clone(), Attempts { last: Some(address), ..attempts });
+        let mut address = attempts
+            .untried
+            .pop_front()
+            .ok_or_else(|| unresolved(broker))?;
+        self.brokers.lock().insert(
+            broker.clone(),
+            Attempts {
+                last: Some(address),
+                ..attempts
+            },
+        );
         address.set_port(broker.port);
         Ok(address)
     }
@@ -118,13 +155,27 @@ impl Resolver {
 }
 
 pub(super) fn unresolved(broker: &HostPort) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("{broker} did not resolve to an IP address"))
+    io::Error::new(
+        io::ErrorKind::NotFound,
+        format!("{broker} did not resolve to an IP address"),
+    )
 }
 
-/// The system's addresses for a host, in the JVM's order. An error of the lookup itself has the kind `NotFound`.
+/// The system's addresses for a host, in the JVM's order. An error of the lookup itself has the
+/// kind `NotFound`.
 pub(super) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let not_found = |error: io::Error| if error.raw_os_error().is_some() { error } else { io::Error::new(io::ErrorKind::NotFound, error) };
-    Ok(ipv4_first(tokio::net::lookup_host((host, port)).await.map_err(not_found)?))
+    let not_found = |error: io::Error| {
+        if error.raw_os_error().is_some() {
+            error
+        } else {
+            io::Error::new(io::ErrorKind::NotFound, error)
+        }
+    };
+    Ok(ipv4_first(
+        tokio::net::lookup_host((host, port))
+            .await
+            .map_err(not_found)?,
+    ))
 }
 
 /// The C library puts IPv6 first, and repeats an address that a hosts file has twice.
@@ -132,7 +183,11 @@ fn ipv4_first(found: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
     for address in found {
         if !addresses.contains(&address) {
-            let position = if address.is_ipv4() { addresses.partition_point(SocketAddr::is_ipv4) } else { addresses.len() };
+            let position = if address.is_ipv4() {
+                addresses.partition_point(SocketAddr::is_ipv4)
+            } else {
+                addresses.len()
+            };
             addresses.insert(position, address);
         }
     }
@@ -140,7 +195,11 @@ fn ipv4_first(found: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
 }
 
 /// Sends one DNS message over UDP, and returns the response.
-pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) async fn exchange(
+    source: IpAddr,
+    server: SocketAddr,
+    message: &[u8],
+) -> io::Result<Vec<u8>> {
     let socket = UdpSocket::bind((source, 0)).await?;
     socket.connect(server).await?;
     socket.send(message).await?;
@@ -150,13 +209,36 @@ pub(crate) async fn exchange(source: IpAddr, server: SocketAddr, message: &[u8])
 }
 
 /// The A records of a host. Empty if the server returns an error.
-pub(crate) async fn query(source: IpAddr, server: SocketAddr, host: &str) -> io::Result<Vec<IpAddr>> {
+pub(crate) async fn query(
+    source: IpAddr,
+    server: SocketAddr,
+    host: &str,
+) -> io::Result<Vec<IpAddr>> {
     let mut packet = Packet::new_query(0);
-    packet.questions.push(Question::new(Name::new(host).map_err(io::Error::other)?, TYPE::A.into(), CLASS::IN.into(), false));
-    let response = exchange(source, server, &packet.build_bytes_vec().map_err(io::Error::other)?).await?;
+    packet.questions.push(Question::new(
+        Name::new(host).map_err(io::Error::other)?,
+        TYPE::A.into(),
+        CLASS::IN.into(),
+        false,
+    ));
+    let response = exchange(
+        source,
+        server,
+        &packet.build_bytes_vec().map_err(io::Error::other)?,
+    )
+    .await?;
     let records = Packet::parse(&response).map_err(io::Error::other)?.answers;
-    let address = |data: &RData<'_>| if let RData::A(a) = data { Some(Ipv4Addr::from_bits(a.address).into()) } else { None };
-    Ok(records.iter().filter_map(|record| address(&record.rdata)).collect())
+    let address = |data: &RData<'_>| {
+        if let RData::A(a) = data {
+            Some(Ipv4Addr::from_bits(a.address).into())
+        } else {
+            None
+        }
+    };
+    Ok(records
+        .iter()
+        .filter_map(|record| address(&record.rdata))
+        .collect())
 }
 
 #[cfg(test)]
@@ -165,14 +247,28 @@ mod tests {
 
     /// A cache in which `localhost` had these last octets, this long ago.
     fn cached(ttl_seconds: Option<i64>, octets: &[u8], age_seconds: u64) -> NameCache {
-        with_addresses(ttl_seconds, octets.iter().map(|octet| ([10, 0, 0, *octet], 0).into()).collect(), age_seconds)
+        with_addresses(
+            ttl_seconds,
+            octets
+                .iter()
+                .map(|octet| ([10, 0, 0, *octet], 0).into())
+                .collect(),
+            age_seconds,
+        )
     }
 
-    fn with_addresses(ttl_seconds: Option<i64>, addresses: Vec<SocketAddr>, age_seconds: u64) -> NameCache {
+    fn with_addresses(
+        ttl_seconds: Option<i64>,
+        addresses: Vec<SocketAddr>,
+        age_seconds: u64,
+    ) -> NameCache {
         let cache = NameCache::new(Clock::manual(), ttl_seconds, None);
         let entry = Some((cache.clock.now(), addresses));
         cache.clock.advance(Duration::from_secs(age_seconds));
-        cache.hosts.lock().insert("localhost".into(), Arc::new(entry.into()));
+        cache
+            .hosts
+            .lock()
+            .insert("localhost".into(), Arc::new(entry.into()));
         cache
     }
 
@@ -187,8 +283,14 @@ mod tests {
             (None, &[], 10, false),
         ];
         for (ttl, octets, age, is_kept) in rows {
-            let addresses = cached(ttl, octets, age).addresses(&"localhost".into()).await;
-            assert_eq!(!addresses.iter().any(|address| address.ip().is_loopback()), is_kept, "{ttl:?} {octets:?} {age}");
+            let addresses = cached(ttl, octets, age)
+                .addresses(&"localhost".into())
+                .await;
+            assert_eq!(
+                !addresses.iter().any(|address| address.ip().is_loopback()),
+                is_kept,
+                "{ttl:?} {octets:?} {age}"
+            );
         }
     }
 
@@ -196,8 +298,18 @@ mod tests {
     async fn addresses_are_tried_in_turn_and_a_lost_one_is_skipped() {
         let resolver = Resolver::new(Arc::new(cached(Some(-1), &[1, 2, 3], 0)));
         let broker = HostPort::new("localhost", 9);
-        for (octet, connects) in [(1, false), (2, true), (1, true), (2, false), (3, false), (1, false)] {
-            assert_eq!(resolver.next(&broker).await.unwrap(), SocketAddr::from(([10, 0, 0, octet], 9)));
+        for (octet, connects) in [
+            (1, false),
+            (2, true),
+            (1, true),
+            (2, false),
+            (3, false),
+            (1, false),
+        ] {
+            assert_eq!(
+                resolver.next(&broker).await.unwrap(),
+                SocketAddr::from(([10, 0, 0, octet], 9))
+            );
             if connects {
                 resolver.connected(&broker);
             }
@@ -210,16 +322,36 @@ mod tests {
         const V6: &str = "[::1]:9";
         let rows: [(&[_], &[_]); 4] = [
             (&[V6, V4, V4], &[(V4, true), (V4, false), (V4, false)]),
-            (&[V6, V4], &[(V4, false), (V6, false), (V4, false), (V6, true), (V6, false), (V6, false)]),
-            (&[V6, "127.0.0.2:9", V4], &[("127.0.0.2:9", false), (V4, false), (V6, false)]),
-            (&["[fe80::1%2]:9"], &[("[fe80::1%2]:9", true), ("[fe80::1%2]:9", false)]),
+            (
+                &[V6, V4],
+                &[
+                    (V4, false),
+                    (V6, false),
+                    (V4, false),
+                    (V6, true),
+                    (V6, false),
+                    (V6, false),
+                ],
+            ),
+            (
+                &[V6, "127.0.0.2:9", V4],
+                &[("127.0.0.2:9", false), (V4, false), (V6, false)],
+            ),
+            (
+                &["[fe80::1%2]:9"],
+                &[("[fe80::1%2]:9", true), ("[fe80::1%2]:9", false)],
+            ),
         ];
         for (found, attempts) in rows {
             let addresses = ipv4_first(found.iter().map(|address| address.parse().unwrap()));
             let resolver = Resolver::new(Arc::new(with_addresses(Some(-1), addresses, 0)));
             let broker = HostPort::new("localhost", 9);
             for (expected, connects) in attempts {
-                assert_eq!(resolver.next(&broker).await.unwrap().to_string(), *expected, "{found:?}");
+                assert_eq!(
+                    resolver.next(&broker).await.unwrap().to_string(),
+                    *expected,
+                    "{found:?}"
+                );
                 if *connects {
                     resolver.connected(&broker);
                 }

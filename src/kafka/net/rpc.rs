@@ -1,7 +1,7 @@
 //! A connection that carries one request at a time, for admin calls and probes.
 //!
-//! Versions are negotiated on connect, and every wait has a timeout. After a failure in mid-call the connection is unusable, because a late
-//! response could be mistaken for the next one.
+//! Versions are negotiated on connect, and every wait has a timeout. After a failure in mid-call
+//! the connection is unusable, because a late response could be mistaken for the next one.
 
 use std::io;
 use std::pin::Pin;
@@ -21,7 +21,9 @@ use crate::kafka::net::security::{HandshakeError, Identity, Stream, looks_like_t
 use crate::kafka::net::traffic::{Traffic, api_name};
 use crate::kafka::net::{exhausted, tcp};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::frame::{FrameReader, WireError, correlation_id_of, decode_response, encode_request};
+use crate::kafka::wire::frame::{
+    FrameReader, WireError, correlation_id_of, decode_response, encode_request,
+};
 use crate::kafka::wire::versions::BrokerVersions;
 
 const READ_BYTES: usize = 16 * 1024;
@@ -59,7 +61,8 @@ pub enum RpcError {
         /// The timeout that expired.
         waited: Duration,
     },
-    /// The connection closed before the response arrived. A request that was sent may still be applied.
+    /// The connection closed before the response arrived. A request that was sent may still be
+    /// applied.
     #[error("{address} closed the connection: {source}")]
     Closed {
         /// The broker's address.
@@ -136,7 +139,13 @@ impl RpcError {
 
     /// Whether the request may have been applied although no response arrived.
     pub(crate) fn is_ambiguous(&self) -> bool {
-        matches!(self, Self::TimedOut { .. } | Self::Closed { .. } | Self::Malformed { .. } | Self::OutOfOrder { .. })
+        matches!(
+            self,
+            Self::TimedOut { .. }
+                | Self::Closed { .. }
+                | Self::Malformed { .. }
+                | Self::OutOfOrder { .. }
+        )
     }
 }
 
@@ -157,8 +166,9 @@ pub struct Rpc {
 }
 
 impl Rpc {
-    /// Connects, authenticates and requests the broker's API versions, all within `timeout`. Requests and responses on the connection are
-    /// counted in `traffic`. A login that exceeds the broker's quota of new connections is repeated.
+    /// Connects, authenticates and requests the broker's API versions, all within `timeout`.
+    /// Requests and responses on the connection are counted in `traffic`. A login that exceeds the
+    /// broker's quota of new connections is repeated.
     ///
     /// # Errors
     /// Any [`RpcError`] but [`RpcError::Unsupported`].
@@ -171,10 +181,15 @@ impl Rpc {
     ) -> Result<Self, RpcError> {
         let deadline = clock.instant_of(clock.now() + timeout);
         loop {
-            let outcome = Self::connect_once(address, identity, deadline, timeout, clock, traffic).await;
-            let is_throttled = matches!(&outcome, Err(RpcError::Handshake { source, .. }) if source.is_throttled());
+            let outcome =
+                Self::connect_once(address, identity, deadline, timeout, clock, traffic).await;
+            let is_throttled = matches!(
+                &outcome, Err(RpcError::Handshake { source, .. }) if source.is_throttled()
+            );
             // The last attempt needs time of its own, or a timeout would hide the cause.
-            if !is_throttled || clock.instant_of(clock.now() + 2 * THROTTLED_LOGIN_BACKOFF) > deadline {
+            if !is_throttled
+                || clock.instant_of(clock.now() + 2 * THROTTLED_LOGIN_BACKOFF) > deadline
+            {
                 return outcome;
             }
             tokio::time::sleep(THROTTLED_LOGIN_BACKOFF).await;
@@ -193,16 +208,31 @@ impl Rpc {
             let stream = tcp::connect(&address.host, address.port).await?;
             exhausted::check_reserve(&stream).map(|()| stream)
         };
-        let timed_out = |doing| RpcError::TimedOut { address: address.clone(), doing, waited: timeout };
-        let cannot_connect = |source| RpcError::Connect { address: address.clone(), source };
-        let connected = timeout_at(deadline, connecting).await.map_err(|_| timed_out("a connection attempt".to_owned()))?;
-        let stream = connected.inspect_err(exhausted::record).map_err(cannot_connect)?;
+        let timed_out = |doing| RpcError::TimedOut {
+            address: address.clone(),
+            doing,
+            waited: timeout,
+        };
+        let cannot_connect = |source| RpcError::Connect {
+            address: address.clone(),
+            source,
+        };
+        let connected = timeout_at(deadline, connecting)
+            .await
+            .map_err(|_| timed_out("a connection attempt".to_owned()))?;
+        let stream = connected
+            .inspect_err(exhausted::record)
+            .map_err(cannot_connect)?;
         stream.set_nodelay(true).map_err(cannot_connect)?;
         let client_id = StrBytes::from_string(identity.client_id.to_string());
         let securing = identity.security.open(stream, &address.host, &client_id);
-        let secured =
-            timeout_at(deadline, securing).await.map_err(|_| timed_out(format!("the {} handshake", identity.security.protocol())))?;
-        let (stream, session) = secured.map_err(|source| RpcError::Handshake { address: address.clone(), source })?;
+        let secured = timeout_at(deadline, securing)
+            .await
+            .map_err(|_| timed_out(format!("the {} handshake", identity.security.protocol())))?;
+        let (stream, session) = secured.map_err(|source| RpcError::Handshake {
+            address: address.clone(),
+            source,
+        })?;
         let mut rpc = Self {
             address: address.clone(),
             client_id,
@@ -224,39 +254,60 @@ impl Rpc {
         &self.versions
     }
 
-    /// Whether another call can be made: none has failed midway, the SASL session is still valid, and the peer is not known to have closed.
+    /// Whether another call can be made: none has failed midway, the SASL session is still valid,
+    /// and the peer is not known to have closed.
     pub(crate) fn is_usable(&mut self) -> bool {
         let mut byte = [0];
         let mut context = Context::from_waker(Waker::noop());
         !self.is_broken
             && self.stale_at.is_none_or(|at| self.clock.now() < at)
-            && Pin::new(&mut self.stream).poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_pending()
+            && Pin::new(&mut self.stream)
+                .poll_read(&mut context, &mut ReadBuf::new(&mut byte))
+                .is_pending()
     }
 
     /// Sends a request in the highest version that both sides support.
     ///
     /// # Errors
-    /// Any [`RpcError`]. The connection stays usable only after [`RpcError::Unsupported`] and [`RpcError::Unsendable`].
-    pub async fn call<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<R::Response, RpcError> {
+    /// Any [`RpcError`]. The connection stays usable only after [`RpcError::Unsupported`] and
+    /// [`RpcError::Unsendable`].
+    pub async fn call<R: Request>(
+        &mut self,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<R::Response, RpcError> {
         let version = self.highest_version::<R>()?;
         self.call_version(request, version, timeout).await
     }
 
-    /// Like `call`, but returns the raw response frame, which starts with the correlation id, and its version.
+    /// Like `call`, but returns the raw response frame, which starts with the correlation id, and
+    /// its version.
     ///
     /// # Errors
     /// As [`Rpc::call`], except that an undecodable response is not an error.
-    pub async fn call_undecoded<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<(Bytes, i16), RpcError> {
+    pub async fn call_undecoded<R: Request>(
+        &mut self,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<(Bytes, i16), RpcError> {
         let version = self.highest_version::<R>()?;
         let deadline = self.clock.instant_of(self.clock.now() + timeout);
-        Ok((self.exchange(request, version, deadline, timeout).await?, version))
+        Ok((
+            self.exchange(request, version, deadline, timeout).await?,
+            version,
+        ))
     }
 
     /// Sends a request in the given version, whether or not the broker supports it.
     ///
     /// # Errors
     /// As [`Rpc::call`].
-    pub async fn call_version<R: Request>(&mut self, request: &R, version: i16, timeout: Duration) -> Result<R::Response, RpcError> {
+    pub async fn call_version<R: Request>(
+        &mut self,
+        request: &R,
+        version: i16,
+        timeout: Duration,
+    ) -> Result<R::Response, RpcError> {
         let deadline = self.clock.instant_of(self.clock.now() + timeout);
         let frame = self.exchange(request, version, deadline, timeout).await?;
         decode_response::<R>(frame, version).map_err(|source| {
@@ -266,71 +317,127 @@ impl Rpc {
     }
 
     pub(crate) fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
-        let unsupported = || RpcError::Unsupported { address: self.address.clone(), api: api_name(R::KEY) };
+        let unsupported = || RpcError::Unsupported {
+            address: self.address.clone(),
+            api: api_name(R::KEY),
+        };
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }
 
-    /// Sends the newest ApiVersions version. A broker that lacks it responds in version 0 with UNSUPPORTED_VERSION (35) and its own range.
-    async fn negotiate(&mut self, deadline: Instant, timeout: Duration) -> Result<BrokerVersions, RpcError> {
+    /// Sends the newest ApiVersions version. A broker that lacks it responds in version 0 with
+    /// UNSUPPORTED_VERSION (35) and its own range.
+    async fn negotiate(
+        &mut self,
+        deadline: Instant,
+        timeout: Duration,
+    ) -> Result<BrokerVersions, RpcError> {
         let newest = <ApiVersionsRequest as Message>::VERSIONS.max;
         let mut version = newest;
         loop {
             let request = match version {
                 3.. => ApiVersionsRequest::default()
                     .with_client_software_name(StrBytes::from_static_str(env!("CARGO_PKG_NAME")))
-                    .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION"))),
+                    .with_client_software_version(StrBytes::from_static_str(env!(
+                        "CARGO_PKG_VERSION"
+                    ))),
                 _ => ApiVersionsRequest::default(),
             };
             let frame = self.exchange(&request, version, deadline, timeout).await?;
             let is_rejected = is_unsupported_version(&frame);
-            let response: ApiVersionsResponse = decode_response::<ApiVersionsRequest>(frame, if is_rejected { 0 } else { version })
-                .map_err(|source| self.malformed(source))?;
+            let response: ApiVersionsResponse =
+                decode_response::<ApiVersionsRequest>(frame, if is_rejected { 0 } else { version })
+                    .map_err(|source| self.malformed(source))?;
             match ErrorCode::from_wire(response.error_code) {
                 None => return Ok(BrokerVersions::from_response(&response)),
                 Some(ErrorCode::UNSUPPORTED_VERSION) if version == newest => {
-                    version = BrokerVersions::from_response(&response).highest_common::<ApiVersionsRequest>().unwrap_or(0).min(newest - 1);
+                    version = BrokerVersions::from_response(&response)
+                        .highest_common::<ApiVersionsRequest>()
+                        .unwrap_or(0)
+                        .min(newest - 1);
                 }
-                Some(code) => return Err(RpcError::Refused { address: self.address.clone(), code }),
+                Some(code) => {
+                    return Err(RpcError::Refused {
+                        address: self.address.clone(),
+                        code,
+                    });
+                }
             }
         }
     }
 
-    async fn exchange<R: Request>(&mut self, request: &R, version: i16, deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
+    async fn exchange<R: Request>(
+        &mut self,
+        request: &R,
+        version: i16,
+        deadline: Instant,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
         if self.is_broken {
             return Err(self.closed(io::ErrorKind::NotConnected.into()));
         }
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = encode_request(self.correlation_id, &self.client_id, version, request)
-            .map_err(|source| RpcError::Unsendable { address: self.address.clone(), source })?;
+            .map_err(|source| RpcError::Unsendable {
+                address: self.address.clone(),
+                source,
+            })?;
         self.exchange_frame(R::KEY, &frame, deadline, timeout).await
     }
 
     /// Not generic, so that it is compiled once for all APIs.
-    async fn exchange_frame(&mut self, api: i16, frame: &[u8], deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
+    async fn exchange_frame(
+        &mut self,
+        api: i16,
+        frame: &[u8],
+        deadline: Instant,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
         let expected = self.correlation_id;
         // Unusable until the response arrives, because the caller may drop this future midway.
         self.is_broken = true;
         self.traffic.sent(api, frame.len());
         let Ok(response) = timeout_at(deadline, self.write_and_read(frame)).await else {
-            return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(api), waited: timeout });
+            return Err(RpcError::TimedOut {
+                address: self.address.clone(),
+                doing: api_name(api),
+                waited: timeout,
+            });
         };
         let response = response?;
         let received = correlation_id_of(&response);
         if received != Some(expected) {
-            return Err(RpcError::OutOfOrder { address: self.address.clone(), asked: expected, reported: received });
+            return Err(RpcError::OutOfOrder {
+                address: self.address.clone(),
+                asked: expected,
+                reported: received,
+            });
         }
         self.is_broken = false;
         Ok(response)
     }
 
     async fn write_and_read(&mut self, frame: &[u8]) -> Result<Bytes, RpcError> {
-        self.stream.write_all(frame).await.map_err(|source| self.io_error(source))?;
-        self.stream.flush().await.map_err(|source| self.io_error(source))?;
+        self.stream
+            .write_all(frame)
+            .await
+            .map_err(|source| self.io_error(source))?;
+        self.stream
+            .flush()
+            .await
+            .map_err(|source| self.io_error(source))?;
         loop {
-            if let Some(response) = self.frames.next_frame().map_err(|source| self.unreadable(source))? {
+            if let Some(response) = self
+                .frames
+                .next_frame()
+                .map_err(|source| self.unreadable(source))?
+            {
                 return Ok(response);
             }
-            match self.stream.read_buf(self.frames.buffer(READ_BYTES, RESERVE_BYTES_MAX)).await {
+            match self
+                .stream
+                .read_buf(self.frames.buffer(READ_BYTES, RESERVE_BYTES_MAX))
+                .await
+            {
                 Ok(0) => return Err(self.closed(io::ErrorKind::UnexpectedEof.into())),
                 Ok(bytes) => self.traffic.received(bytes),
                 Err(source) => return Err(self.io_error(source)),
@@ -341,28 +448,41 @@ impl Rpc {
     /// In TLS 1.3, the rejection of a client certificate shows only after the first request.
     fn io_error(&self, source: io::Error) -> RpcError {
         match HandshakeError::refusal_in(&source) {
-            Some(alert) => RpcError::Handshake { address: self.address.clone(), source: alert },
+            Some(alert) => RpcError::Handshake {
+                address: self.address.clone(),
+                source: alert,
+            },
             None => self.closed(source),
         }
     }
 
     fn unreadable(&self, source: WireError) -> RpcError {
         if looks_like_tls(&source) {
-            return RpcError::Handshake { address: self.address.clone(), source: HandshakeError::UnexpectedTls };
+            return RpcError::Handshake {
+                address: self.address.clone(),
+                source: HandshakeError::UnexpectedTls,
+            };
         }
         self.malformed(source)
     }
 
     fn closed(&self, source: io::Error) -> RpcError {
-        RpcError::Closed { address: self.address.clone(), source }
+        RpcError::Closed {
+            address: self.address.clone(),
+            source,
+        }
     }
 
     fn malformed(&self, source: WireError) -> RpcError {
-        RpcError::Malformed { address: self.address.clone(), source }
+        RpcError::Malformed {
+            address: self.address.clone(),
+            source,
+        }
     }
 }
 
-/// Whether an ApiVersions response has error 35 after its correlation id. Such a response is always in version 0.
+/// Whether an ApiVersions response has error 35 after its correlation id. Such a response is always
+/// in version 0.
 fn is_unsupported_version(frame: &Bytes) -> bool {
     let mut rest = frame.get(4..).unwrap_or_default();
     rest.len() >= 2 && rest.get_i16() == ErrorCode::UNSUPPORTED_VERSION.0
@@ -381,17 +501,33 @@ mod tests {
     async fn connected(reply: Reply) -> (Rpc, Listener) {
         crate::clock::loopback::pace_time();
         let handler = move |call: Call| match call.api {
-            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&[(ApiKey::Metadata, 0, 13)])),
+            ApiKey::ApiVersions => {
+                call.negotiate(&messages::api_versions(&[(ApiKey::Metadata, 0, 13)]))
+            }
             _ => reply.clone(),
         };
         let peer = Listener::start(0, move || handler.clone()).await;
-        (Rpc::connect(&peer.address.into(), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap(), peer)
+        (
+            Rpc::connect(
+                &peer.address.into(),
+                &"test".into(),
+                TIMEOUT,
+                &Clock::real(),
+                &Traffic::default(),
+            )
+            .await
+            .unwrap(),
+            peer,
+        )
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_unsupported_request_leaves_the_connection_usable() {
         let (mut rpc, _peer) = connected(Reply::silence()).await;
-        let is_rejected = rpc.call(&ApiVersionsRequest::default(), TIMEOUT).await.unwrap_err();
+        let is_rejected = rpc
+            .call(&ApiVersionsRequest::default(), TIMEOUT)
+            .await
+            .unwrap_err();
         assert!(matches!(is_rejected, RpcError::Unsupported { .. }) && !is_rejected.is_ambiguous());
         assert!(rpc.is_usable());
     }
@@ -400,13 +536,22 @@ mod tests {
     async fn after_a_failed_call_the_connection_is_unusable() {
         let rows: [(&'static [u8], &str); 4] = [
             (&[], "did not respond to Metadata within 1s"),
-            (&[0, 0, 0, 4, 0, 0, 0, 9], "responded with correlation id Some(9), expected 2"),
-            (&[0, 0, 0, 5, 0, 0, 0, 2, 0], "malformed response: cannot decode the response to Metadata version 13"),
+            (
+                &[0, 0, 0, 4, 0, 0, 0, 9],
+                "responded with correlation id Some(9), expected 2",
+            ),
+            (
+                &[0, 0, 0, 5, 0, 0, 0, 2, 0],
+                "malformed response: cannot decode the response to Metadata version 13",
+            ),
             (&[0, 0, 0, 1], "malformed response: invalid frame length 1 "),
         ];
         for (bytes, text) in rows {
             let (mut rpc, _peer) = connected(Reply::raw(bytes)).await;
-            let error = rpc.call(&MetadataRequest::default(), TIMEOUT).await.unwrap_err();
+            let error = rpc
+                .call(&MetadataRequest::default(), TIMEOUT)
+                .await
+                .unwrap_err();
             assert!(error.to_string().contains(text), "{error}");
             assert!(error.is_ambiguous(), "{error}");
             assert!(!rpc.is_usable(), "{error}");
@@ -417,6 +562,9 @@ mod tests {
     async fn a_closed_connection_is_distinguished_from_a_timeout() {
         let (mut rpc, _peer) = connected(Reply::close()).await;
         let outcome = rpc.call(&MetadataRequest::default(), TIMEOUT).await;
-        assert!(matches!(outcome, Err(RpcError::Closed { .. })), "{outcome:?}");
+        assert!(
+            matches!(outcome, Err(RpcError::Closed { .. })),
+            "{outcome:?}"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! State shared between a producer's senders and its driver: the core behind a briefly held lock, the metadata snapshot, and wake-up
-//! signals.
+//! State shared between a producer's senders and its driver: the core behind a briefly held lock,
+//! the metadata snapshot, and wake-up signals.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -59,8 +59,8 @@ impl ProducerShared {
         self.bell.ring();
     }
 
-    /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that observers see the metadata that an event refers
-    /// to.
+    /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that
+    /// observers see the metadata that an event refers to.
     pub(crate) fn dispatch(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
         for publication in output.publications {
             if publication.wake {
@@ -85,13 +85,15 @@ impl ProducerShared {
     }
 
     pub(crate) fn begin_close(&self, timeout: Duration) {
-        self.close_deadline.store((self.clock.now() + timeout).0, Ordering::Release);
+        self.close_deadline
+            .store((self.clock.now() + timeout).0, Ordering::Release);
         self.core().begin_close();
         self.closing.cancel();
         self.wake();
     }
 
-    /// Whether `begin_close` was called. A single atomic load, whereas checking `closing` takes a lock.
+    /// Whether `begin_close` was called. A single atomic load, whereas checking `closing` takes a
+    /// lock.
     #[inline]
     pub(crate) fn is_closing(&self) -> bool {
         self.close_deadline.load(Ordering::Acquire) > 0

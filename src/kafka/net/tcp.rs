@@ -1,4 +1,5 @@
-//! Opens a TCP connection to a host, on whichever of its addresses accepts it. Called by `rpc` and the proxy.
+//! Opens a TCP connection to a host, on whichever of its addresses accepts it. Called by `rpc` and
+//! the proxy.
 //!
 //! The producer does not use it: like Java's, it tries one address in each attempt (`resolver`).
 
@@ -24,14 +25,20 @@ pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     }
 }
 
-/// The error is the first one. The family of the first address decides: once all its addresses have failed, a silent address of the other
-/// family does not turn a refused connection into a timeout.
-async fn first_success<S, F>(addresses: &[SocketAddr], connect: impl Fn(SocketAddr) -> F) -> io::Result<S>
+/// The error is the first one. The family of the first address decides: once all its addresses have
+/// failed, a silent address of the other family does not turn a refused connection into a timeout.
+async fn first_success<S, F>(
+    addresses: &[SocketAddr],
+    connect: impl Fn(SocketAddr) -> F,
+) -> io::Result<S>
 where
     F: Future<Output = io::Result<S>>,
 {
     let is_preferred = |address: SocketAddr| address.is_ipv4() == addresses[0].is_ipv4();
-    let mut preferred_left = addresses.iter().filter(|address| is_preferred(**address)).count();
+    let mut preferred_left = addresses
+        .iter()
+        .filter(|address| is_preferred(**address))
+        .count();
     let mut untried = Vec::from_iter(addresses.iter().rev().copied());
     let mut attempts = FuturesUnordered::new();
     let mut first_error = None;
@@ -48,7 +55,11 @@ where
             }
             Ok(Some((_, Err(_)))) => {}
             Err(_) if preferred_left > 0 || !untried.is_empty() => {}
-            Err(_) | Ok(None) => return Err(first_error.unwrap_or_else(|| io::Error::new(io::ErrorKind::NotFound, "it has no IP address"))),
+            Err(_) | Ok(None) => {
+                return Err(first_error.unwrap_or_else(|| {
+                    io::Error::new(io::ErrorKind::NotFound, "it has no IP address")
+                }));
+            }
         }
     }
 }
@@ -87,10 +98,25 @@ mod tests {
             (&[], &[UNREACHABLE, REFUSES], Err(NetworkUnreachable), 0),
         ];
         for (v4, v6, expected, after_ms) in rows {
-            let with_v4 = v4.iter().map(|port| SocketAddr::from(([127, 0, 0, 1], *port)));
-            let addresses = Vec::from_iter(with_v4.chain(v6.iter().map(|port| SocketAddr::from((std::net::Ipv6Addr::LOCALHOST, *port)))));
-            let outcome = timeout(Duration::from_millis(after_ms + 1), first_success(&addresses, scripted)).await;
-            assert_eq!(outcome.unwrap().map_err(|error| error.kind()), expected, "{v4:?} {v6:?}");
+            let with_v4 = v4
+                .iter()
+                .map(|port| SocketAddr::from(([127, 0, 0, 1], *port)));
+            let addresses = Vec::from_iter(
+                with_v4.chain(
+                    v6.iter()
+                        .map(|port| SocketAddr::from((std::net::Ipv6Addr::LOCALHOST, *port))),
+                ),
+            );
+            let outcome = timeout(
+                Duration::from_millis(after_ms + 1),
+                first_success(&addresses, scripted),
+            )
+            .await;
+            assert_eq!(
+                outcome.unwrap().map_err(|error| error.kind()),
+                expected,
+                "{v4:?} {v6:?}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Counts the requests and bytes of the connections that are given a counter. [`Traffic::take`] reads and resets it.
+//! Counts the requests and bytes of the connections that are given a counter. [`Traffic::take`]
+//! reads and resets it.
 //!
 //! Producers report their traffic through events instead.
 
@@ -24,7 +25,8 @@ struct Counts {
 /// The traffic since the last reset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrafficCounts {
-    /// Request counts by API name, such as `Metadata`, including requests sent during connection setup.
+    /// Request counts by API name, such as `Metadata`, including requests sent during connection
+    /// setup.
     pub(crate) requests: BTreeMap<String, u64>,
     /// Bytes sent, with their length prefixes.
     pub(crate) request_bytes: u64,
@@ -36,9 +38,20 @@ impl Traffic {
     /// Returns the counts and resets them.
     #[must_use]
     pub fn take(&self) -> TrafficCounts {
-        let Counts { requests, request_bytes, response_bytes } = std::mem::take(&mut *self.counts());
-        let requests = requests.into_iter().map(|(key, count)| (api_name(key), count)).collect_tree();
-        TrafficCounts { requests, request_bytes, response_bytes }
+        let Counts {
+            requests,
+            request_bytes,
+            response_bytes,
+        } = std::mem::take(&mut *self.counts());
+        let requests = requests
+            .into_iter()
+            .map(|(key, count)| (api_name(key), count))
+            .collect_tree();
+        TrafficCounts {
+            requests,
+            request_bytes,
+            response_bytes,
+        }
     }
 
     pub(super) fn sent(&self, api_key: i16, bytes: usize) {
@@ -73,7 +86,14 @@ mod tests {
         clone.sent(999, 1);
         clone.received(7);
         let requests = [("Metadata".to_owned(), 2), ("request 999".to_owned(), 1)].into();
-        assert_eq!(traffic.take(), TrafficCounts { requests, request_bytes: 43, response_bytes: 7 });
+        assert_eq!(
+            traffic.take(),
+            TrafficCounts {
+                requests,
+                request_bytes: 43,
+                response_bytes: 7
+            }
+        );
         assert_eq!(clone.take(), TrafficCounts::default());
     }
 }

@@ -6,14 +6,20 @@ use kafka_protocol::messages::fetch_response;
 
 use crate::kafka::wire::batch_header::batch_headers;
 
-/// See [`super::PartitionReply::data_end`]. An aborted transaction lasts from its first offset to its producer's next marker.
+/// See [`super::PartitionReply::data_end`]. An aborted transaction lasts from its first offset to
+/// its producer's next marker.
 pub(super) fn data_end(log: &[u8], aborted: &[fetch_response::AbortedTransaction]) -> Option<i64> {
-    let mut coming: Vec<(i64, i64)> = aborted.iter().map(|one| (one.first_offset, one.producer_id.0)).collect();
+    let mut coming: Vec<(i64, i64)> = aborted
+        .iter()
+        .map(|one| (one.first_offset, one.producer_id.0))
+        .collect();
     coming.sort_unstable_by(|one, other| other.cmp(one));
     let mut open = BTreeSet::new();
     let mut end = None;
     for batch in batch_headers(log) {
-        while let Some((_, producer)) = coming.pop_if(|(first_offset, _)| *first_offset < batch.next_offset) {
+        while let Some((_, producer)) =
+            coming.pop_if(|(first_offset, _)| *first_offset < batch.next_offset)
+        {
             open.insert(producer);
         }
         match batch.txn_producer_id {

@@ -1,10 +1,13 @@
-//! Observes the requests of group members and transactional producers, and the errors of responses that the proxy never changes.
+//! Observes the requests of group members and transactional producers, and the errors of responses
+//! that the proxy never changes.
 //!
 //! Messages that cannot be parsed are forwarded unchanged, for the broker to validate.
 
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::protocol::StrBytes;
 
 use super::model::{Body, Commit, Fetch, Membership, ProxyView, partition};
@@ -26,32 +29,54 @@ pub(super) fn request(header: &Header, view: &ProxyView) -> Option<Body> {
             let mut reader = flexible_since(4)?;
             let group = reader.text()?;
             reader.skip(4)?;
-            Body::Member(Membership::new(GroupProtocol::Classic, group, reader.text()?))
+            Body::Member(Membership::new(
+                GroupProtocol::Classic,
+                group,
+                reader.text()?,
+            ))
         }
         ApiKey::LeaveGroup => {
             let mut reader = flexible_since(4)?;
             let group = reader.text()?;
             // A consumer removes only itself, so the list of later versions has one entry.
-            let member = if version >= 3 { reader.array(FieldReader::text)?.pop()? } else { reader.text()? };
-            Body::Member(Membership { is_leaving: true, ..Membership::new(GroupProtocol::Classic, group, member) })
+            let member = if version >= 3 {
+                reader.array(FieldReader::text)?.pop()?
+            } else {
+                reader.text()?
+            };
+            Body::Member(Membership {
+                is_leaving: true,
+                ..Membership::new(GroupProtocol::Classic, group, member)
+            })
         }
-        ApiKey::ConsumerGroupHeartbeat => Body::Member(consumer_heartbeat(&mut flexible_since(0)?, version, view)?),
+        ApiKey::ConsumerGroupHeartbeat => {
+            Body::Member(consumer_heartbeat(&mut flexible_since(0)?, version, view)?)
+        }
         ApiKey::ShareGroupHeartbeat => {
             let mut reader = flexible_since(0)?;
             let member = heartbeat(&mut reader, GroupProtocol::Share)?;
             let _rack = reader.text()?;
-            Body::Member(Membership { topics: topic_names(&mut reader)?, ..member })
+            Body::Member(Membership {
+                topics: topic_names(&mut reader)?,
+                ..member
+            })
         }
         ApiKey::ShareFetch => Body::Fetch(share_fetch(&mut flexible_since(0)?, view)?),
         ApiKey::InitProducerId => {
             let mut reader = flexible_since(2)?;
-            Body::InitTransactions { id: reader.text().filter(|id| !id.is_empty())?, timeout: millis(reader.i32()?) }
+            Body::InitTransactions {
+                id: reader.text().filter(|id| !id.is_empty())?,
+                timeout: millis(reader.i32()?),
+            }
         }
         ApiKey::EndTxn => {
             let mut reader = flexible_since(3)?;
             let id = reader.text()?;
             reader.skip(10)?;
-            Body::EndTransaction { id, commits: reader.flag()? }
+            Body::EndTransaction {
+                id,
+                commits: reader.flag()?,
+            }
         }
         _ => return None,
     })
@@ -62,25 +87,47 @@ fn topic_names(reader: &mut FieldReader) -> Option<Vec<TopicName>> {
 }
 
 fn partitions_by_id(reader: &mut FieldReader, view: &ProxyView) -> Option<Vec<TopicPartition>> {
-    Some(reader.structs(|reader| reader.uuid().and_then(|id| reader.partitions_of(&view.topic("", id))))?.concat())
+    Some(
+        reader
+            .structs(|reader| {
+                reader
+                    .uuid()
+                    .and_then(|id| reader.partitions_of(&view.topic("", id)))
+            })?
+            .concat(),
+    )
 }
 
 /// Other kinds of groups, such as those of Connect workers, read no partitions.
 fn join(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Membership> {
     let group = reader.text()?;
     let session_timeout = Some(millis(reader.i32()?));
-    let rebalance_timeout = if version >= 1 { Some(millis(reader.i32()?)) } else { session_timeout };
+    let rebalance_timeout = if version >= 1 {
+        Some(millis(reader.i32()?))
+    } else {
+        session_timeout
+    };
     let member = Membership::new(GroupProtocol::Classic, group, reader.text()?);
     let is_static = version >= 5 && !reader.text()?.is_empty();
     reader.text().filter(|kind| kind == "consumer")?;
-    let subscriptions = reader.structs(|reader| reader.text().and_then(|_assignor| reader.bytes()))?;
+    let subscriptions =
+        reader.structs(|reader| reader.text().and_then(|_assignor| reader.bytes()))?;
     let mut subscription = FieldReader::new(subscriptions.into_iter().next()?, false)?;
     subscription.skip(2)?;
     let topics = subscription.array(|reader| Some(view.embedded_topic(&reader.text()?)))?;
     // Only a cooperative member lists partitions here. Any other has given up all of them.
-    let owned =
-        subscription.bytes().and_then(|_user_data| subscription.named_partitions(|name| view.embedded_topic(name))).unwrap_or_default();
-    Some(Membership { is_static, session_timeout, rebalance_timeout, topics, owned: Some(owned), ..member })
+    let owned = subscription
+        .bytes()
+        .and_then(|_user_data| subscription.named_partitions(|name| view.embedded_topic(name)))
+        .unwrap_or_default();
+    Some(Membership {
+        is_static,
+        session_timeout,
+        rebalance_timeout,
+        topics,
+        owned: Some(owned),
+        ..member
+    })
 }
 
 pub(super) fn assignment(bytes: Bytes, view: &ProxyView) -> Option<Vec<TopicPartition>> {
@@ -91,10 +138,18 @@ pub(super) fn assignment(bytes: Bytes, view: &ProxyView) -> Option<Vec<TopicPart
 fn heartbeat(reader: &mut FieldReader, protocol: GroupProtocol) -> Option<Membership> {
     let member = Membership::new(protocol, reader.text()?, reader.text()?);
     let epoch = reader.i32()?;
-    Some(Membership { epoch: Some(epoch), is_leaving: epoch < 0, ..member })
+    Some(Membership {
+        epoch: Some(epoch),
+        is_leaving: epoch < 0,
+        ..member
+    })
 }
 
-fn consumer_heartbeat(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Membership> {
+fn consumer_heartbeat(
+    reader: &mut FieldReader,
+    version: i16,
+    view: &ProxyView,
+) -> Option<Membership> {
     let member = heartbeat(reader, GroupProtocol::Consumer)?;
     let is_static = !reader.text()?.is_empty();
     let _rack = reader.text()?;
@@ -104,8 +159,17 @@ fn consumer_heartbeat(reader: &mut FieldReader, version: i16, view: &ProxyView) 
         let _pattern = reader.text()?;
     }
     let _assignor = reader.text()?;
-    let owned = if reader.is_null() { None } else { Some(partitions_by_id(reader, view)?) };
-    Some(Membership { is_static, topics, owned, ..member })
+    let owned = if reader.is_null() {
+        None
+    } else {
+        Some(partitions_by_id(reader, view)?)
+    };
+    Some(Membership {
+        is_static,
+        topics,
+        owned,
+        ..member
+    })
 }
 
 fn share_fetch(reader: &mut FieldReader, view: &ProxyView) -> Option<Fetch> {
@@ -122,7 +186,13 @@ fn share_fetch(reader: &mut FieldReader, view: &ProxyView) -> Option<Fetch> {
         })
     })?;
     let forgotten = partitions_by_id(reader, view)?;
-    Some(Fetch { max_wait, is_incremental: epoch > 0, reads_committed: false, offsets: topics.concat(), forgotten })
+    Some(Fetch {
+        max_wait,
+        is_incremental: epoch > 0,
+        reads_committed: false,
+        offsets: topics.concat(),
+        forgotten,
+    })
 }
 
 /// The group and the topics of an OffsetCommit request of any version.
@@ -144,14 +214,19 @@ pub(super) fn commit(header: &Header) -> Option<(String, Vec<OffsetCommitRequest
         6.. => 4,
         _ => 0,
     };
-    Some((group, committed_topics(&mut reader, version >= 10, after_offset)?))
+    Some((
+        group,
+        committed_topics(&mut reader, version >= 10, after_offset)?,
+    ))
 }
 
-/// The generation or member epoch of an OffsetCommit or TxnOffsetCommit request, if its version has one.
+/// The generation or member epoch of an OffsetCommit or TxnOffsetCommit request, if its version has
+/// one.
 pub(super) fn generation(header: &Header) -> Option<i32> {
     let is_transactional = header.api == ApiKey::TxnOffsetCommit as i16;
     let (since, flexible_since) = if is_transactional { (3, 3) } else { (1, 8) };
-    let mut reader = FieldReader::new(header.rest.clone(), header.version >= flexible_since).filter(|_| header.version >= since)?;
+    let mut reader = FieldReader::new(header.rest.clone(), header.version >= flexible_since)
+        .filter(|_| header.version >= since)?;
     reader.text()?;
     if is_transactional {
         let _group_and_producer = (reader.text()?, reader.skip(10)?);
@@ -159,7 +234,8 @@ pub(super) fn generation(header: &Header) -> Option<i32> {
     reader.i32()
 }
 
-/// The member epoch of an OffsetFetch request for one group, if its version has one. Only KIP-848 members set it.
+/// The member epoch of an OffsetFetch request for one group, if its version has one. Only KIP-848
+/// members set it.
 pub(super) fn epoch_of_offset_fetch(header: &Header) -> Option<i32> {
     let mut reader = FieldReader::new(header.rest.clone(), true).filter(|_| header.version >= 9)?;
     let _count_group_and_member = (reader.skip(1)?, reader.text()?, reader.text()?);
@@ -167,7 +243,10 @@ pub(super) fn epoch_of_offset_fetch(header: &Header) -> Option<i32> {
 }
 
 /// A TxnOffsetCommit request of any version, and its topics.
-pub(super) fn transactional_commit(header: &Header, view: &ProxyView) -> Option<(Commit, Vec<OffsetCommitRequestTopic>)> {
+pub(super) fn transactional_commit(
+    header: &Header,
+    view: &ProxyView,
+) -> Option<(Commit, Vec<OffsetCommitRequestTopic>)> {
     let version = header.version;
     let reader = &mut FieldReader::new(header.rest.clone(), version >= 3)?;
     let transaction = Some(reader.text()?);
@@ -177,34 +256,61 @@ pub(super) fn transactional_commit(header: &Header, view: &ProxyView) -> Option<
         let _generation_member_and_instance = (reader.i32()?, reader.text()?, reader.text()?);
     }
     let topics = committed_topics(reader, version >= 6, if version >= 2 { 4 } else { 0 })?;
-    Some((Commit { group, offsets: offsets(&topics, view), transaction }, topics))
+    Some((
+        Commit {
+            group,
+            offsets: offsets(&topics, view),
+            transaction,
+        },
+        topics,
+    ))
 }
 
-fn committed_topics(reader: &mut FieldReader, has_ids: bool, after_offset: usize) -> Option<Vec<OffsetCommitRequestTopic>> {
+fn committed_topics(
+    reader: &mut FieldReader,
+    has_ids: bool,
+    after_offset: usize,
+) -> Option<Vec<OffsetCommitRequestTopic>> {
     let entry = |reader: &mut FieldReader| {
-        let entry = OffsetCommitRequestPartition::default().with_partition_index(reader.i32()?).with_committed_offset(reader.i64()?);
+        let entry = OffsetCommitRequestPartition::default()
+            .with_partition_index(reader.i32()?)
+            .with_committed_offset(reader.i64()?);
         reader.skip(after_offset)?;
         reader.text().map(|_metadata| entry)
     };
     reader.structs(|reader| {
         let topic = OffsetCommitRequestTopic::default();
-        let topic = if has_ids { topic.with_topic_id(reader.uuid()?) } else { topic.with_name(StrBytes::from(reader.text()?).into()) };
+        let topic = if has_ids {
+            topic.with_topic_id(reader.uuid()?)
+        } else {
+            topic.with_name(StrBytes::from(reader.text()?).into())
+        };
         Some(topic.with_partitions(reader.structs(entry)?))
     })
 }
 
-pub(super) fn offsets(topics: &[OffsetCommitRequestTopic], view: &ProxyView) -> Vec<(TopicPartition, i64)> {
+pub(super) fn offsets(
+    topics: &[OffsetCommitRequestTopic],
+    view: &ProxyView,
+) -> Vec<(TopicPartition, i64)> {
     let mut offsets = Vec::new();
     for topic in topics {
         let name = view.topic(&topic.name, topic.topic_id);
-        offsets.extend(topic.partitions.iter().map(|one| (partition(&name, one.partition_index), one.committed_offset)));
+        offsets.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|one| (partition(&name, one.partition_index), one.committed_offset)),
+        );
     }
     offsets
 }
 
-/// The first error code in a response that the proxy does not otherwise decode. `rest` follows the correlation ID.
+/// The first error code in a response that the proxy does not otherwise decode. `rest` follows the
+/// correlation ID.
 pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
-    // The first flexible version, the first one with a throttle time, and a partition's bytes before and after its error code.
+    // The first flexible version, the first one with a throttle time, and a partition's bytes
+    // before and after its error code.
     let (flexible_since, throttled_since, around_error) = match ApiKey::try_from(api) {
         Err(()) if api == STREAMS_GROUP_HEARTBEAT => (0, 0, None),
         Ok(ApiKey::ShareGroupHeartbeat) => (0, 0, None),
@@ -214,19 +320,30 @@ pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
         Ok(ApiKey::AddPartitionsToTxn) if version <= 3 => (3, 0, Some((4, 0))),
         Ok(ApiKey::TxnOffsetCommit) => (3, 0, Some((4, 0))),
         Ok(ApiKey::OffsetForLeaderEpoch) if version >= 1 => (4, 2, Some((0, 16))),
-        Ok(ApiKey::ListOffsets) if version >= 1 => (6, 2, Some((4, if version >= 4 { 20 } else { 16 }))),
+        Ok(ApiKey::ListOffsets) if version >= 1 => {
+            (6, 2, Some((4, if version >= 4 { 20 } else { 16 })))
+        }
         _ => return None,
     };
     let mut reader = FieldReader::new(rest, version >= flexible_since)?;
     reader.skip(if version >= throttled_since { 4 } else { 0 })?;
-    let Some((before, after)) = around_error else { return reader.i16() };
+    let Some((before, after)) = around_error else {
+        return reader.i16();
+    };
     let code = |reader: &mut FieldReader| {
         reader.skip(before)?;
         reader.i16().filter(|_| reader.skip(after).is_some())
     };
-    let has_ids = matches!((ApiKey::try_from(api), version), (Ok(ApiKey::OffsetCommit), 10..) | (Ok(ApiKey::TxnOffsetCommit), 6..));
+    let has_ids = matches!(
+        (ApiKey::try_from(api), version),
+        (Ok(ApiKey::OffsetCommit), 10..) | (Ok(ApiKey::TxnOffsetCommit), 6..)
+    );
     let topics = reader.structs(|reader| {
-        if has_ids { reader.uuid().map(drop) } else { reader.text().map(drop) }?;
+        if has_ids {
+            reader.uuid().map(drop)
+        } else {
+            reader.text().map(drop)
+        }?;
         reader.structs(code)
     })?;
     topics.into_iter().flatten().find(|code| *code != 0)

@@ -1,7 +1,8 @@
 //! The errors that a broker can return to a correct, authorized client, by API.
 //!
-//! The rows follow Kafka's response classes, the error mapping of its coordinators, and the Java client's handlers. Within an API, the errors
-//! that a restart or an election causes most often come first.
+//! The rows follow Kafka's response classes, the error mapping of its coordinators, and the Java
+//! client's handlers. Within an API, the errors that a restart or an election causes most often
+//! come first.
 
 use self::Effect::{NotApplied, Unknown};
 use self::Origin::{Eviction, Injected, LeaderMove};
@@ -26,7 +27,8 @@ pub(crate) enum Reaction {
     MayStop,
 }
 
-/// How a hunt causes the error. If an injected error would contradict the brokers' state, the hunt changes the real state instead.
+/// How a hunt causes the error. If an injected error would contradict the brokers' state, the hunt
+/// changes the real state instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     Injected,
@@ -45,7 +47,10 @@ pub(crate) struct BrokerError {
 
 impl BrokerError {
     const fn only(self, precondition: Precondition) -> Self {
-        Self { precondition: Some(precondition), ..self }
+        Self {
+            precondition: Some(precondition),
+            ..self
+        }
     }
 
     /// Its cause, such as an election or a coordinator that is loading, outlasts one request.
@@ -55,19 +60,35 @@ impl BrokerError {
 }
 
 const fn row(name: &'static str, effect: Effect, reaction: Reaction) -> BrokerError {
-    BrokerError { name, effect, reaction, origin: Injected, precondition: None }
+    BrokerError {
+        name,
+        effect,
+        reaction,
+        origin: Injected,
+        precondition: None,
+    }
 }
 
-const NOT_LEADER: BrokerError = BrokerError { origin: LeaderMove, ..row("NOT_LEADER_OR_FOLLOWER", NotApplied, Refresh) };
-const FENCED_EPOCH: BrokerError = BrokerError { origin: LeaderMove, ..row("FENCED_LEADER_EPOCH", NotApplied, Refresh).only(LeaderEpoch) };
+const NOT_LEADER: BrokerError = BrokerError {
+    origin: LeaderMove,
+    ..row("NOT_LEADER_OR_FOLLOWER", NotApplied, Refresh)
+};
+const FENCED_EPOCH: BrokerError = BrokerError {
+    origin: LeaderMove,
+    ..row("FENCED_LEADER_EPOCH", NotApplied, Refresh).only(LeaderEpoch)
+};
 const UNKNOWN_EPOCH: BrokerError = row("UNKNOWN_LEADER_EPOCH", NotApplied, Retry).only(LeaderEpoch);
 const STORAGE: BrokerError = row("KAFKA_STORAGE_ERROR", NotApplied, Refresh);
 const UNKNOWN_TOPIC: BrokerError = row("UNKNOWN_TOPIC_OR_PARTITION", NotApplied, Refresh);
 const UNKNOWN_ID: BrokerError = row("UNKNOWN_TOPIC_ID", NotApplied, Refresh).only(TopicId);
 const FENCED_MEMBER: BrokerError = row("FENCED_MEMBER_EPOCH", NotApplied, Rejoin).only(Member);
-const STALE_MEMBER: BrokerError = row("STALE_MEMBER_EPOCH", NotApplied, Rejoin).only(ConsumerMember);
+const STALE_MEMBER: BrokerError =
+    row("STALE_MEMBER_EPOCH", NotApplied, Rejoin).only(ConsumerMember);
 const NO_SHARE_SESSION: BrokerError = row("SHARE_SESSION_NOT_FOUND", NotApplied, NewSession);
-const UNKNOWN_MEMBER: BrokerError = BrokerError { origin: Eviction, ..row("UNKNOWN_MEMBER_ID", NotApplied, Rejoin) };
+const UNKNOWN_MEMBER: BrokerError = BrokerError {
+    origin: Eviction,
+    ..row("UNKNOWN_MEMBER_ID", NotApplied, Rejoin)
+};
 const OLD_GENERATION: BrokerError = row("ILLEGAL_GENERATION", NotApplied, Rejoin);
 const REBALANCING: BrokerError = row("REBALANCE_IN_PROGRESS", NotApplied, Rejoin);
 const LOADING: BrokerError = row("COORDINATOR_LOAD_IN_PROGRESS", NotApplied, Retry);
@@ -78,7 +99,10 @@ const UNEXPECTED: BrokerError = row("UNKNOWN_SERVER_ERROR", NotApplied, MayStop)
 
 /// A coordinator also returns these errors when its write to the internal topic was not confirmed.
 const fn after_write(error: BrokerError) -> BrokerError {
-    BrokerError { effect: Unknown, ..error }
+    BrokerError {
+        effect: Unknown,
+        ..error
+    }
 }
 
 const TABLE: &[(&str, &[BrokerError])] = &[
@@ -109,7 +133,13 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             UNEXPECTED,
         ],
     ),
-    ("Metadata", &[row("LEADER_NOT_AVAILABLE", NotApplied, Retry), row("UNKNOWN_TOPIC_OR_PARTITION", NotApplied, MayStop)]),
+    (
+        "Metadata",
+        &[
+            row("LEADER_NOT_AVAILABLE", NotApplied, Retry),
+            row("UNKNOWN_TOPIC_OR_PARTITION", NotApplied, MayStop),
+        ],
+    ),
     (
         "ListOffsets",
         &[
@@ -122,8 +152,21 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             UNEXPECTED,
         ],
     ),
-    ("OffsetForLeaderEpoch", &[NOT_LEADER, FENCED_EPOCH, UNKNOWN_EPOCH, STORAGE, UNKNOWN_TOPIC, UNEXPECTED]),
-    ("FindCoordinator", &[row("COORDINATOR_NOT_AVAILABLE", NotApplied, Retry)]),
+    (
+        "OffsetForLeaderEpoch",
+        &[
+            NOT_LEADER,
+            FENCED_EPOCH,
+            UNKNOWN_EPOCH,
+            STORAGE,
+            UNKNOWN_TOPIC,
+            UNEXPECTED,
+        ],
+    ),
+    (
+        "FindCoordinator",
+        &[row("COORDINATOR_NOT_AVAILABLE", NotApplied, Retry)],
+    ),
     (
         "OffsetCommit",
         &[
@@ -149,15 +192,49 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             UNEXPECTED,
         ],
     ),
-    ("JoinGroup", &[UNKNOWN_MEMBER.only(Member), MOVED, LOADING, UNAVAILABLE]),
-    ("SyncGroup", &[UNKNOWN_MEMBER, REBALANCING, MOVED, OLD_GENERATION, UNAVAILABLE]),
-    ("Heartbeat", &[UNKNOWN_MEMBER, MOVED, REBALANCING, OLD_GENERATION, UNAVAILABLE]),
+    (
+        "JoinGroup",
+        &[UNKNOWN_MEMBER.only(Member), MOVED, LOADING, UNAVAILABLE],
+    ),
+    (
+        "SyncGroup",
+        &[
+            UNKNOWN_MEMBER,
+            REBALANCING,
+            MOVED,
+            OLD_GENERATION,
+            UNAVAILABLE,
+        ],
+    ),
+    (
+        "Heartbeat",
+        &[
+            UNKNOWN_MEMBER,
+            MOVED,
+            REBALANCING,
+            OLD_GENERATION,
+            UNAVAILABLE,
+        ],
+    ),
     ("LeaveGroup", &[MOVED, UNAVAILABLE, LOADING]),
-    ("ConsumerGroupHeartbeat", &[UNKNOWN_MEMBER.only(Member), MOVED, FENCED_MEMBER, UNAVAILABLE, LOADING]),
-    ("ShareGroupHeartbeat", &[MOVED, FENCED_MEMBER, UNAVAILABLE, LOADING]),
+    (
+        "ConsumerGroupHeartbeat",
+        &[
+            UNKNOWN_MEMBER.only(Member),
+            MOVED,
+            FENCED_MEMBER,
+            UNAVAILABLE,
+            LOADING,
+        ],
+    ),
+    (
+        "ShareGroupHeartbeat",
+        &[MOVED, FENCED_MEMBER, UNAVAILABLE, LOADING],
+    ),
     ("ShareFetch", &[NOT_LEADER, NO_SHARE_SESSION.only(Session)]),
     ("ShareAcknowledge", &[NOT_LEADER, NO_SHARE_SESSION]),
-    // Older KRaft brokers time out while they wait for a block of producer IDs. Newer ones report that they are loading.
+    // Older KRaft brokers time out while they wait for a block of producer IDs. Newer ones report
+    // that they are loading.
     (
         "InitProducerId",
         &[
@@ -169,8 +246,26 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             UNEXPECTED,
         ],
     ),
-    ("AddPartitionsToTxn", &[CONCURRENT, after_write(MOVED), after_write(UNAVAILABLE), LOADING, after_write(UNEXPECTED)]),
-    ("AddOffsetsToTxn", &[CONCURRENT, after_write(MOVED), after_write(UNAVAILABLE), LOADING, after_write(UNEXPECTED)]),
+    (
+        "AddPartitionsToTxn",
+        &[
+            CONCURRENT,
+            after_write(MOVED),
+            after_write(UNAVAILABLE),
+            LOADING,
+            after_write(UNEXPECTED),
+        ],
+    ),
+    (
+        "AddOffsetsToTxn",
+        &[
+            CONCURRENT,
+            after_write(MOVED),
+            after_write(UNAVAILABLE),
+            LOADING,
+            after_write(UNEXPECTED),
+        ],
+    ),
     (
         "TxnOffsetCommit",
         &[
@@ -182,9 +277,21 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             after_write(UNEXPECTED),
         ],
     ),
-    ("EndTxn", &[after_write(MOVED), CONCURRENT, after_write(UNAVAILABLE), LOADING, after_write(UNEXPECTED)]),
+    (
+        "EndTxn",
+        &[
+            after_write(MOVED),
+            CONCURRENT,
+            after_write(UNAVAILABLE),
+            LOADING,
+            after_write(UNEXPECTED),
+        ],
+    ),
     // The request's own timeout has expired, so an admin client does not retry it.
-    ("CreateTopics", &[row("REQUEST_TIMED_OUT", Unknown, MayStop)]),
+    (
+        "CreateTopics",
+        &[row("REQUEST_TIMED_OUT", Unknown, MayStop)],
+    ),
 ];
 
 pub(crate) fn error_apis() -> impl Iterator<Item = &'static str> {
@@ -192,7 +299,10 @@ pub(crate) fn error_apis() -> impl Iterator<Item = &'static str> {
 }
 
 pub(crate) fn errors_of(api: &str) -> &'static [BrokerError] {
-    TABLE.iter().find(|(name, _)| *name == api).map_or(&[], |(_, errors)| errors)
+    TABLE
+        .iter()
+        .find(|(name, _)| *name == api)
+        .map_or(&[], |(_, errors)| errors)
 }
 
 pub(crate) fn broker_error(api: &str, error: &str) -> Option<&'static BrokerError> {

@@ -1,6 +1,7 @@
 //! Cuts a byte stream into frames that keep their length prefix.
 //!
-//! Frames within one read are slices of it. A frame that continues gets a buffer of its own, and the rest of it is read directly into that.
+//! Frames within one read are slices of it. A frame that continues gets a buffer of its own, and
+//! the rest of it is read directly into that.
 
 use bytes::buf::Limit;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -17,7 +18,11 @@ pub(crate) struct Framer {
 
 impl Framer {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, partial: BytesMut::new(), length: None }
+        Self {
+            bytes_max,
+            partial: BytesMut::new(),
+            length: None,
+        }
     }
 
     pub(crate) fn is_between_frames(&self) -> bool {
@@ -30,7 +35,8 @@ impl Framer {
         Some((&mut self.partial).limit(missing))
     }
 
-    /// Appends the frames that these bytes complete. After an error the stream cannot be read any further.
+    /// Appends the frames that these bytes complete. After an error the stream cannot be read any
+    /// further.
     pub(crate) fn push(&mut self, mut bytes: Bytes, frames: &mut Vec<Bytes>) -> Result<(), String> {
         loop {
             if self.length == Some(self.partial.len()) {
@@ -40,7 +46,11 @@ impl Framer {
             if bytes.is_empty() {
                 return Ok(());
             }
-            let whole = if self.partial.is_empty() { self.length_in(&bytes)? } else { None };
+            let whole = if self.partial.is_empty() {
+                self.length_in(&bytes)?
+            } else {
+                None
+            };
             if let Some(length) = whole.filter(|length| *length <= bytes.len()) {
                 frames.push(bytes.split_to(length));
                 continue;
@@ -50,21 +60,32 @@ impl Framer {
             bytes.advance(taken);
             if self.length.is_none() {
                 self.length = self.length_in(&self.partial)?;
-                self.partial.reserve(self.length.map_or(0, |length| length - PREFIX_BYTES));
+                self.partial
+                    .reserve(self.length.map_or(0, |length| length - PREFIX_BYTES));
             }
         }
     }
 
     fn length_in(&self, bytes: &[u8]) -> Result<Option<usize>, String> {
-        let Some(prefix) = bytes.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+        let Some(prefix) = bytes.first_chunk::<PREFIX_BYTES>() else {
+            return Ok(None);
+        };
         let declared = i32::from_be_bytes(*prefix);
-        match usize::try_from(declared).ok().filter(|length| *length <= self.bytes_max) {
+        match usize::try_from(declared)
+            .ok()
+            .filter(|length| *length <= self.bytes_max)
+        {
             Some(length) => Ok(Some(PREFIX_BYTES + length)),
-            None if matches!(prefix, [0x16, 3, ..]) => {
-                Err("it began a TLS handshake; add --security SSL or --security SASL_SSL".to_owned())
+            None if matches!(prefix, [0x16, 3, ..]) => Err("it began a TLS handshake; add \
+                                                            --security SSL or --security SASL_SSL"
+                .to_owned()),
+            None if matches!(prefix, [0x15, 3, ..]) => {
+                Err("it sent a TLS alert; the listener requires TLS".to_owned())
             }
-            None if matches!(prefix, [0x15, 3, ..]) => Err("it sent a TLS alert; the listener requires TLS".to_owned()),
-            None => Err(format!("a frame declares {declared} bytes; the limit is {}", self.bytes_max)),
+            None => Err(format!(
+                "a frame declares {declared} bytes; the limit is {}",
+                self.bytes_max
+            )),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The broker's side of SASL, for clients that authenticate to the proxy instead of to the cluster.
 //!
-//! Until a step changes that, it accepts any user, token and PLAIN password. SCRAM makes the server prove that it knows the password, so
-//! there it needs the client's.
+//! Until a step changes that, it accepts any user, token and PLAIN password. SCRAM makes the server
+//! prove that it knows the password, so there it needs the client's.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -25,15 +25,26 @@ use crate::kafka::wire::names::api_name;
 use crate::kafka::wire::scram::{ScramHash, ScramKeys};
 
 /// The mechanisms with one message, and the response to it.
-const SIMPLE: [(&str, &str); 3] = [("PLAIN", ""), ("OAUTHBEARER", ""), ("AWS_MSK_IAM", r#"{"version":"2020_10_22","request-id":"chaos"}"#)];
+const SIMPLE: [(&str, &str); 3] = [
+    ("PLAIN", ""),
+    ("OAUTHBEARER", ""),
+    (
+        "AWS_MSK_IAM",
+        r#"{"version":"2020_10_22","request-id":"chaos"}"#,
+    ),
+];
 
-const SCRAM: [(&str, ScramHash); 2] = [("SCRAM-SHA-256", ScramHash::Sha256), ("SCRAM-SHA-512", ScramHash::Sha512)];
+const SCRAM: [(&str, ScramHash); 2] = [
+    ("SCRAM-SHA-256", ScramHash::Sha256),
+    ("SCRAM-SHA-512", ScramHash::Sha512),
+];
 
 /// The proxy protects nothing, so its salt and its part of the nonce need not be random.
 const SALT: &str = "chaos";
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
 
-const WRONG_PASSWORD: &str = "SCRAM needs the application's password; give it to chaos in KAFKA_SASL_PASSWORD";
+const WRONG_PASSWORD: &str =
+    "SCRAM needs the application's password; give it to chaos in KAFKA_SASL_PASSWORD";
 
 /// The challenge with which a server rejects a token (RFC 7628).
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
@@ -64,26 +75,43 @@ pub(crate) struct LoginChecks {
 
 impl LoginChecks {
     pub(crate) fn add_password(&mut self, password: &str) {
-        let keys = SCRAM.map(|(_, hash)| ScramKeys::new(hash, &hash.salted(password, SALT.as_bytes(), ITERATIONS)));
+        let keys = SCRAM.map(|(_, hash)| {
+            ScramKeys::new(hash, &hash.salted(password, SALT.as_bytes(), ITERATIONS))
+        });
         self.passwords.push((password.to_owned(), keys));
     }
 
     /// Revokes the passwords that are older than this one.
     pub(crate) fn revoke_before(&mut self, password: &str) {
-        let older = self.passwords.iter().position(|(known, _)| known == password).unwrap_or(0);
+        let older = self
+            .passwords
+            .iter()
+            .position(|(known, _)| known == password)
+            .unwrap_or(0);
         self.passwords.drain(..older);
         self.has_revoked_password = true;
     }
 
     fn accepts_plain(&self, message: &str) -> bool {
-        !self.has_revoked_password || self.passwords.iter().any(|(password, _)| message.splitn(3, '\0').nth(2) == Some(password))
+        !self.has_revoked_password
+            || self
+                .passwords
+                .iter()
+                .any(|(password, _)| message.splitn(3, '\0').nth(2) == Some(password))
     }
 
-    /// How long the token in an OAUTHBEARER message is still valid. `None`: that is not enforced, or it is no JWT with `exp`.
+    /// How long the token in an OAUTHBEARER message is still valid. `None`: that is not enforced,
+    /// or it is no JWT with `exp`.
     fn token_lifetime(&mut self, message: &str, now: Moment) -> Option<Duration> {
-        let unix_time = self.checks_tokens_since.map(|(since, unix_time)| unix_time + now.since(since))?;
-        let token = message.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?;
-        let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?.trim_end_matches('=')).ok()?;
+        let unix_time = self
+            .checks_tokens_since
+            .map(|(since, unix_time)| unix_time + now.since(since))?;
+        let token = message
+            .split('\x01')
+            .find_map(|pair| pair.strip_prefix("auth="))?;
+        let claims = URL_SAFE_NO_PAD
+            .decode(token.split('.').nth(1)?.trim_end_matches('='))
+            .ok()?;
         let expiry = serde_json::from_slice::<serde_json::Value>(&claims).ok()?["exp"].as_f64()?;
         self.tokens += 1;
         Some(Duration::from_secs_f64(expiry.clamp(0.0, u32::MAX.into())).saturating_sub(unix_time))
@@ -92,7 +120,11 @@ impl LoginChecks {
 
 impl LoginPolicy {
     pub(crate) fn required(password: &str, session: Option<Duration>) -> Self {
-        let this = Self { is_required: true, session, ..Self::default() };
+        let this = Self {
+            is_required: true,
+            session,
+            ..Self::default()
+        };
         this.checks().add_password(password);
         this
     }
@@ -102,7 +134,10 @@ impl LoginPolicy {
     }
 
     pub(crate) fn optional(self) -> Self {
-        Self { is_required: false, ..self }
+        Self {
+            is_required: false,
+            ..self
+        }
     }
 }
 
@@ -133,13 +168,19 @@ pub(crate) struct Login {
 
 impl Login {
     pub(crate) fn new(policy: Arc<LoginPolicy>) -> Self {
-        Self { policy, stage: LoginStage::Anonymous, rejection: None }
+        Self {
+            policy,
+            stage: LoginStage::Anonymous,
+            rejection: None,
+        }
     }
 
     /// A broker closes the connection at such a request.
     pub(super) fn has_expired(&self, call: &Call) -> bool {
         match self.stage {
-            LoginStage::Authenticated(Some(until)) => call.sent_at > until && call.api != ApiKey::SaslHandshake as i16,
+            LoginStage::Authenticated(Some(until)) => {
+                call.sent_at > until && call.api != ApiKey::SaslHandshake as i16
+            }
             LoginStage::Challenged => call.api != ApiKey::SaslAuthenticate as i16,
             LoginStage::Rejected => true,
             _ => false,
@@ -147,16 +188,33 @@ impl Login {
     }
 
     /// The response to a SASL request. `None`: the request is for the broker.
-    pub(super) fn respond(&mut self, call: &Call, header: &Header) -> Result<Option<Bytes>, String> {
-        let Call { version, correlation_id, .. } = *call;
-        let invalid = || format!("a {} request of version {version} is invalid", api_name(call.api));
+    pub(super) fn respond(
+        &mut self,
+        call: &Call,
+        header: &Header,
+    ) -> Result<Option<Bytes>, String> {
+        let Call {
+            version,
+            correlation_id,
+            ..
+        } = *call;
+        let invalid = || {
+            format!(
+                "a {} request of version {version} is invalid",
+                api_name(call.api)
+            )
+        };
         match ApiKey::try_from(call.api) {
             Ok(ApiKey::SaslHandshake) if has_version::<SaslHandshakeResponse>(version) => {
-                let mechanism = FieldReader::new(header.rest.clone(), false).and_then(|mut body| body.text()).ok_or_else(invalid)?;
+                let mechanism = FieldReader::new(header.rest.clone(), false)
+                    .and_then(|mut body| body.text())
+                    .ok_or_else(invalid)?;
                 encode_response(correlation_id, version, &self.handshake(&mechanism)).map(Some)
             }
             Ok(ApiKey::SaslAuthenticate) if has_version::<SaslAuthenticateResponse>(version) => {
-                let token = FieldReader::new(header.rest.clone(), version >= 2).and_then(|mut body| body.bytes()).ok_or_else(invalid)?;
+                let token = FieldReader::new(header.rest.clone(), version >= 2)
+                    .and_then(|mut body| body.bytes())
+                    .ok_or_else(invalid)?;
                 let response = match self.exchange(&token, call.sent_at) {
                     Ok(token) => SaslAuthenticateResponse::default().with_auth_bytes(token.into()),
                     Err(why) => SaslAuthenticateResponse::default()
@@ -164,7 +222,9 @@ impl Login {
                         .with_error_message(Some(StrBytes::from_static_str(why))),
                 };
                 let response = response.with_session_lifetime_ms(match self.stage {
-                    LoginStage::Authenticated(Some(until)) if version > 0 => (until.micros_from(call.sent_at) / 1_000).max(1),
+                    LoginStage::Authenticated(Some(until)) if version > 0 => {
+                        (until.micros_from(call.sent_at) / 1_000).max(1)
+                    }
                     _ => 0,
                 });
                 encode_response(correlation_id, version, &response).map(Some)
@@ -172,25 +232,51 @@ impl Login {
             Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => Err(invalid()),
             Ok(ApiKey::ApiVersions) => Ok(None),
             _ if self.policy.is_required && !matches!(self.stage, LoginStage::Authenticated(_)) => {
-                Err(format!("it sent {} without SASL authentication; make `security` match its security.protocol", api_name(call.api)))
+                Err(format!(
+                    "it sent {} without SASL authentication; make `security` match its \
+                     security.protocol",
+                    api_name(call.api)
+                ))
             }
             _ => Ok(None),
         }
     }
 
-    /// The frame that answers a token without a request header, as clients send them after a SaslHandshake of version 0.
+    /// The frame that answers a token without a request header, as clients send them after a
+    /// SaslHandshake of version 0.
     pub(super) fn respond_to_token(&mut self, token: &[u8], now: Moment) -> Result<Bytes, String> {
         Ok(with_length(self.exchange(token, now)?.as_bytes()))
     }
 
     fn handshake(&mut self, mechanism: &str) -> SaslHandshakeResponse {
-        let simple = SIMPLE.iter().find(|(name, _)| *name == mechanism).map(|(name, response)| LoginStage::Simple(name, response));
-        let scram = if self.policy.checks().passwords.is_empty() { &[][..] } else { &SCRAM };
-        let stage = simple.or_else(|| scram.iter().position(|(name, _)| *name == mechanism).map(LoginStage::ScramFirst));
-        let error_code = if stage.is_some() { 0 } else { ErrorCode::UNSUPPORTED_SASL_MECHANISM.0 };
+        let simple = SIMPLE
+            .iter()
+            .find(|(name, _)| *name == mechanism)
+            .map(|(name, response)| LoginStage::Simple(name, response));
+        let scram = if self.policy.checks().passwords.is_empty() {
+            &[][..]
+        } else {
+            &SCRAM
+        };
+        let stage = simple.or_else(|| {
+            scram
+                .iter()
+                .position(|(name, _)| *name == mechanism)
+                .map(LoginStage::ScramFirst)
+        });
+        let error_code = if stage.is_some() {
+            0
+        } else {
+            ErrorCode::UNSUPPORTED_SASL_MECHANISM.0
+        };
         self.stage = stage.unwrap_or(LoginStage::Anonymous);
-        let offered = SIMPLE.iter().map(|(name, _)| *name).chain(scram.iter().map(|(name, _)| *name));
-        SaslHandshakeResponse::default().with_error_code(error_code).with_mechanisms(offered.map(StrBytes::from_static_str).collect())
+        let offered = SIMPLE
+            .iter()
+            .map(|(name, _)| *name)
+            .chain(scram.iter().map(|(name, _)| *name));
+        SaslHandshakeResponse::default()
+            .with_error_code(error_code)
+            .with_mechanisms(offered.map(StrBytes::from_static_str).collect())
     }
 
     fn exchange(&mut self, token: &[u8], now: Moment) -> Result<String, &'static str> {
@@ -203,12 +289,20 @@ impl Login {
             Err("Authentication failed: Invalid username or password")
         };
         let response = match std::mem::replace(&mut self.stage, LoginStage::Rejected) {
-            LoginStage::Anonymous | LoginStage::Authenticated(_) | LoginStage::Rejected => return Err("SaslHandshake must come first"),
+            LoginStage::Anonymous | LoginStage::Authenticated(_) | LoginStage::Rejected => {
+                return Err("SaslHandshake must come first");
+            }
             LoginStage::Challenged => return Err(INVALID_TOKEN),
             _ if checks.is_failing => return reject(AccessEvent::LoginFailed),
-            LoginStage::Simple("PLAIN", _) if !checks.accepts_plain(&token) => return reject(AccessEvent::WrongPassword),
+            LoginStage::Simple("PLAIN", _) if !checks.accepts_plain(&token) => {
+                return reject(AccessEvent::WrongPassword);
+            }
             LoginStage::Simple(mechanism, response) => {
-                let lifetime = if mechanism == "OAUTHBEARER" { checks.token_lifetime(&token, now) } else { None };
+                let lifetime = if mechanism == "OAUTHBEARER" {
+                    checks.token_lifetime(&token, now)
+                } else {
+                    None
+                };
                 if lifetime == Some(Duration::ZERO) {
                     self.stage = LoginStage::Challenged;
                     self.rejection = Some(AccessEvent::ExpiredToken);
@@ -219,7 +313,10 @@ impl Login {
             }
             LoginStage::ScramFirst(index) => {
                 let bare = token.splitn(3, ',').nth(2).ok_or(MALFORMED)?;
-                let nonce = bare.split(',').find_map(|part| part.strip_prefix("r=")).ok_or(MALFORMED)?;
+                let nonce = bare
+                    .split(',')
+                    .find_map(|part| part.strip_prefix("r="))
+                    .ok_or(MALFORMED)?;
                 let first = format!("r={nonce}{SALT},s={},i={ITERATIONS}", BASE64.encode(SALT));
                 self.stage = LoginStage::ScramLast(index, format!("{bare},{first}"));
                 return Ok(first);
@@ -228,8 +325,14 @@ impl Login {
                 let (without_proof, proof) = token.rsplit_once(",p=").ok_or(MALFORMED)?;
                 let messages = format!("{earlier},{without_proof}");
                 let mut known = checks.passwords.iter().map(|(_, keys)| &keys[index]);
-                let Some(keys) = known.find(|keys| BASE64.encode(keys.client_proof(&messages)) == proof) else {
-                    return if checks.has_revoked_password { reject(AccessEvent::WrongPassword) } else { Err(WRONG_PASSWORD) };
+                let Some(keys) =
+                    known.find(|keys| BASE64.encode(keys.client_proof(&messages)) == proof)
+                else {
+                    return if checks.has_revoked_password {
+                        reject(AccessEvent::WrongPassword)
+                    } else {
+                        Err(WRONG_PASSWORD)
+                    };
                 };
                 format!("v={}", BASE64.encode(keys.server_signature(&messages)))
             }
@@ -248,14 +351,30 @@ mod tests {
         // The Unix time is 1,000 s at the start of the clock.
         let log_in = |is_enforced: bool, claims: &str, second: u64| {
             let mut login = Login::new(Arc::new(LoginPolicy::required("pencil", None)));
-            login.policy.checks().checks_tokens_since = is_enforced.then_some((Moment(0), Duration::from_secs(1_000)));
+            login.policy.checks().checks_tokens_since =
+                is_enforced.then_some((Moment(0), Duration::from_secs(1_000)));
             login.handshake("OAUTHBEARER");
-            let message = format!("n,,\x01auth=Bearer e30.{}.\x01\x01", URL_SAFE_NO_PAD.encode(claims));
-            let response = login.exchange(message.as_bytes(), Moment(second * 1_000_000)).unwrap();
-            if let LoginStage::Authenticated(until) = login.stage { Ok(until) } else { Err((response, login.rejection)) }
+            let message = format!(
+                "n,,\x01auth=Bearer e30.{}.\x01\x01",
+                URL_SAFE_NO_PAD.encode(claims)
+            );
+            let response = login
+                .exchange(message.as_bytes(), Moment(second * 1_000_000))
+                .unwrap();
+            if let LoginStage::Authenticated(until) = login.stage {
+                Ok(until)
+            } else {
+                Err((response, login.rejection))
+            }
         };
-        assert_eq!(log_in(true, r#"{"exp":1005}"#, 2), Ok(Some(Moment(5_000_000))));
-        assert_eq!(log_in(true, r#"{"exp":1005}"#, 6), Err((INVALID_TOKEN.to_owned(), Some(AccessEvent::ExpiredToken))));
+        assert_eq!(
+            log_in(true, r#"{"exp":1005}"#, 2),
+            Ok(Some(Moment(5_000_000)))
+        );
+        assert_eq!(
+            log_in(true, r#"{"exp":1005}"#, 6),
+            Err((INVALID_TOKEN.to_owned(), Some(AccessEvent::ExpiredToken)))
+        );
         assert_eq!(log_in(false, r#"{"exp":1005}"#, 6), Ok(None));
         assert_eq!(log_in(true, "opaque", 6), Ok(None));
     }

@@ -1,12 +1,13 @@
-//! The protocol side of the proxy: decodes what passes between a client and a broker, rewrites broker addresses and injects faults. Pure.
+//! The protocol side of the proxy: decodes what passes between a client and a broker, rewrites
+//! broker addresses and injects faults. Pure.
 //!
 //! ```text
 //! client -> framer -> tap (request) ------------> broker
 //! client <- tap (response: rewrite, fault) <- framer <- broker
 //! ```
 //!
-//! Frames are forwarded as the buffers that they were read into, unless a response has to change. `cluster::proxy` has the sockets, and
-//! `engine::traffic` turns the observations into events.
+//! Frames are forwarded as the buffers that they were read into, unless a response has to change.
+//! `cluster::proxy` has the sockets, and `engine::traffic` turns the observations into events.
 
 mod aborted;
 mod coordination;
@@ -38,18 +39,28 @@ pub(crate) use self::tap::{CloseReason, Tap, TapContext};
 use crate::clock::Moment;
 use crate::ids::ClientPhase;
 
-/// Passes arbitrary bytes through a proxied connection, as requests and then as responses, and returns how many frames came out. The
-/// first byte selects a fault and a namespace. This is the entry point of the fuzzer.
+/// Passes arbitrary bytes through a proxied connection, as requests and then as responses, and
+/// returns how many frames came out. The first byte selects a fault and a namespace. This is the
+/// entry point of the fuzzer.
 #[doc(hidden)]
 #[must_use]
 pub fn fuzz(data: &[u8]) -> usize {
-    let [choice, stream @ ..] = data else { return 0 };
+    let [choice, stream @ ..] = data else {
+        return 0;
+    };
     let mut rng = ChaCha12Rng::seed_from_u64(0);
     let mut tap = Tap::default();
-    let namespace =
-        (*choice >= 128).then(|| NamespaceSpec { existing_topics: ["orders".into()].into(), ..NamespaceSpec::with_prefix("fuzz-") });
+    let namespace = (*choice >= 128).then(|| NamespaceSpec {
+        existing_topics: ["orders".into()].into(),
+        ..NamespaceSpec::with_prefix("fuzz-")
+    });
     let mut view = ProxyView::new(ProxyHost::default(), namespace, None, true);
-    let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
+    let mut rules = Rules::new(
+        fault::samples()
+            .nth(usize::from(*choice % 64))
+            .map(Rule::always)
+            .as_slice(),
+    );
     let mut context = TapContext {
         broker: crate::ids::BrokerId(1),
         now: Moment(1),
@@ -62,8 +73,15 @@ pub fn fuzz(data: &[u8]) -> usize {
     };
     let mut framer = Framer::new(data.len());
     let mut frames = Vec::new();
-    let _ = stream.chunks(97).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
+    let _ = stream
+        .chunks(97)
+        .try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
     let mut responses = frames.split_off(frames.len().div_ceil(2)).into_iter();
-    let forwarded = frames.into_iter().map_while(|frame| tap.request(frame, &mut context).ok()).flatten().count();
-    forwarded + std::iter::from_fn(|| tap.next_response(|| responses.next(), &mut context).ok()?).count()
+    let forwarded = frames
+        .into_iter()
+        .map_while(|frame| tap.request(frame, &mut context).ok())
+        .flatten()
+        .count();
+    forwarded
+        + std::iter::from_fn(|| tap.next_response(|| responses.next(), &mut context).ok()?).count()
 }

@@ -17,7 +17,10 @@ use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
 use super::namespace::{Denial, Namespace, NamespaceSpec};
 use crate::clock::{Moment, as_micros};
-use crate::ids::{AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
+use crate::ids::{
+    AccessEvent, BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId,
+    TopicName, TopicPartition,
+};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
 use crate::masking::Masked;
@@ -41,7 +44,8 @@ pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     /// A client has sent a Produce request of this size.
     fn produced(&self, _bytes: usize) {}
 
-    /// The configuration of a group outlives the group. Returns whether it will be removed; if not, the namespace denies the change.
+    /// The configuration of a group outlives the group. Returns whether it will be removed; if not,
+    /// the namespace denies the change.
     fn will_remove_group_config(&self, _group: &str) -> bool {
         false
     }
@@ -76,7 +80,8 @@ pub(crate) enum ProxyEvent<'a> {
     Violation(&'a str),
     /// The proxy's TLS handshake with the broker has failed for this reason.
     TlsFailed(&'a str),
-    /// Precedes a `Violation` or `TlsFailed` that is the failure of a handshake with the client or the broker.
+    /// Precedes a `Violation` or `TlsFailed` that is the failure of a handshake with the client or
+    /// the broker.
     HandshakeFailed(Handshake, &'a str),
     /// The connection is about to end because the broker has moved to another address.
     AddressChanged,
@@ -141,7 +146,8 @@ pub(crate) struct Produce {
     pub(crate) timeout: Duration,
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
-    /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] needs them.
+    /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] needs
+    /// them.
     #[serde(skip)]
     pub(crate) records: Vec<Vec<u64>>,
     /// The hashes of its records that a broker had rejected: see [`PartitionReply::rejected`].
@@ -223,25 +229,40 @@ const MESSAGE_CHARS_MAX: usize = 300;
 
 impl Reply {
     pub(crate) fn message(&self, code: ErrorCode) -> Option<&str> {
-        self.messages.iter().find(|(known, _)| *known == code).map(|(_, message)| &**message)
+        self.messages
+            .iter()
+            .find(|(known, _)| *known == code)
+            .map(|(_, message)| &**message)
     }
 
     pub(super) fn with_message(mut self, error_code: i16, message: Option<&StrBytes>) -> Self {
-        let new = ErrorCode::from_wire(error_code).zip(message).filter(|(code, text)| !text.is_empty() && self.message(*code).is_none());
-        self.messages.extend(new.map(|(code, text)| (code, Masked::new(text).excerpt(0, MESSAGE_CHARS_MAX))));
+        let new = ErrorCode::from_wire(error_code)
+            .zip(message)
+            .filter(|(code, text)| !text.is_empty() && self.message(*code).is_none());
+        self.messages.extend(
+            new.map(|(code, text)| (code, Masked::new(text).excerpt(0, MESSAGE_CHARS_MAX))),
+        );
         self
     }
 
     pub(super) fn throttled(self, throttle_time_ms: i32) -> Self {
-        Self { throttle_ms: u32::try_from(throttle_time_ms).ok().filter(|ms| *ms > 0), ..self }
+        Self {
+            throttle_ms: u32::try_from(throttle_time_ms).ok().filter(|ms| *ms > 0),
+            ..self
+        }
     }
 
     pub(super) fn authorization_error(&self) -> Option<ErrorCode> {
         let authorization = |error: Option<ErrorCode>| error.filter(|code| code.is_authorization());
         authorization(self.error).or_else(|| match &self.content {
-            Content::Partitions(partitions) => partitions.iter().find_map(|partition| authorization(partition.error)),
+            Content::Partitions(partitions) => partitions
+                .iter()
+                .find_map(|partition| authorization(partition.error)),
             // The namespace gives this error to the IDs of other topics.
-            Content::Metadata(topics) => topics.iter().filter(|topic| topic.id.is_none()).find_map(|topic| authorization(topic.error)),
+            Content::Metadata(topics) => topics
+                .iter()
+                .filter(|topic| topic.id.is_none())
+                .find_map(|topic| authorization(topic.error)),
             _ => None,
         })
     }
@@ -292,11 +313,17 @@ pub(crate) struct PartitionLeader {
 
 impl PartitionLeader {
     pub(super) fn from_wire(node: i32, epoch: i32) -> Self {
-        Self { node: (node >= 0).then_some(BrokerId(node)), epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)) }
+        Self {
+            node: (node >= 0).then_some(BrokerId(node)),
+            epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)),
+        }
     }
 
     pub(super) fn to_wire(self) -> (i32, i32) {
-        (self.node.map_or(-1, |node| node.0), self.epoch.map_or(-1, |epoch| epoch.0))
+        (
+            self.node.map_or(-1, |node| node.0),
+            self.epoch.map_or(-1, |epoch| epoch.0),
+        )
     }
 }
 
@@ -305,15 +332,18 @@ pub(crate) struct PartitionReply {
     pub(crate) partition: TopicPartition,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<ErrorCode>,
-    /// The base offset of a produced batch, the offset after the fetched batches, or the committed offset.
+    /// The base offset of a produced batch, the offset after the fetched batches, or the committed
+    /// offset.
     pub(crate) offset: Option<i64>,
     pub(crate) records: u64,
-    /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
+    /// The offset after the last fetched record that the consumer must process: neither a marker
+    /// nor aborted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) data_end: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<PartitionLeader>,
-    /// A hash of the key and value of each record of a batch that was not written, or not replicated: see [`Self::appended_at`].
+    /// A hash of the key and value of each record of a batch that was not written, or not
+    /// replicated: see [`Self::appended_at`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) rejected: Vec<u64>,
 }
@@ -321,23 +351,32 @@ pub(crate) struct PartitionReply {
 impl PartitionReply {
     /// The rejected records that the client must send again.
     pub(crate) fn to_resend(&self) -> &[u64] {
-        if !self.rejected.is_empty() && self.error.is_some_and(must_be_retried) { &self.rejected } else { &[] }
+        if !self.rejected.is_empty() && self.error.is_some_and(must_be_retried) {
+            &self.rejected
+        } else {
+            &[]
+        }
     }
 
-    /// The base offset of a batch that a leader appended, and then rejected because it could not replicate it. A follower may have it.
+    /// The base offset of a batch that a leader appended, and then rejected because it could not
+    /// replicate it. A follower may have it.
     pub(crate) fn appended_at(&self) -> Option<i64> {
         match self.error? {
-            ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => self.offset,
+            ErrorCode::NOT_LEADER_OR_FOLLOWER
+            | ErrorCode::REQUEST_TIMED_OUT
+            | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => self.offset,
             _ => None,
         }
     }
 }
 
-/// Errors after which the records may be in the log do not count: a producer that is not idempotent has a reason not to retry those.
+/// Errors after which the records may be in the log do not count: a producer that is not idempotent
+/// has a reason not to retry those.
 pub(super) fn must_be_retried(code: ErrorCode) -> bool {
     code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-        || broker_error("Produce", &code.name())
-            .is_some_and(|known| known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop)
+        || broker_error("Produce", &code.name()).is_some_and(|known| {
+            known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop
+        })
 }
 
 /// The metadata that the proxy has forwarded to the clients of one application.
@@ -384,22 +423,46 @@ impl ProxyHost {
 }
 
 impl ProxyView {
-    pub(crate) fn new(host: ProxyHost, namespace: Option<NamespaceSpec>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
-        let namespace = namespace.map(|spec| Namespace::new(spec, owner.clone().unwrap_or_else(|| Arc::new(()))));
-        Self { host, namespace, owner, follows_rules, ..Self::default() }
+    pub(crate) fn new(
+        host: ProxyHost,
+        namespace: Option<NamespaceSpec>,
+        owner: Option<Arc<dyn ProxyOwner>>,
+        follows_rules: bool,
+    ) -> Self {
+        let namespace = namespace
+            .map(|spec| Namespace::new(spec, owner.clone().unwrap_or_else(|| Arc::new(()))));
+        Self {
+            host,
+            namespace,
+            owner,
+            follows_rules,
+            ..Self::default()
+        }
     }
 
     /// A topic in a subscription or an assignment, which the namespace has not renamed.
     pub(super) fn embedded_topic(&self, name: &str) -> TopicName {
-        self.namespace.as_ref().map_or_else(|| name.into(), |namespace| namespace.spec.qualified(name))
+        self.namespace
+            .as_ref()
+            .map_or_else(|| name.into(), |namespace| namespace.spec.qualified(name))
     }
 
     /// Newer versions name a topic by its ID.
     pub(super) fn topic(&self, name: &str, id: Uuid) -> TopicName {
-        if name.is_empty() { self.names.get(&id).cloned().unwrap_or_else(|| self.embedded_topic(&id.to_string())) } else { name.into() }
+        if name.is_empty() {
+            self.names
+                .get(&id)
+                .cloned()
+                .unwrap_or_else(|| self.embedded_topic(&id.to_string()))
+        } else {
+            name.into()
+        }
     }
 }
 
 pub(super) fn partition(topic: &TopicName, index: i32) -> TopicPartition {
-    TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: topic.clone(),
+        partition: PartitionIndex(index),
+    }
 }

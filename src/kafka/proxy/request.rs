@@ -1,4 +1,5 @@
-//! Decodes requests. The client is not trusted: every count is checked against the frame before anything is allocated.
+//! Decodes requests. The client is not trusted: every count is checked against the frame before
+//! anything is allocated.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
@@ -6,7 +7,8 @@ use std::hash::BuildHasher;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use kafka_protocol::messages::{
-    AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest, CreateTopicsRequest, FetchRequest, MetadataRequest, ProduceRequest,
+    AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest, CreateTopicsRequest, FetchRequest,
+    MetadataRequest, ProduceRequest,
 };
 use kafka_protocol::protocol::{Message, Request};
 use rustc_hash::FxBuildHasher;
@@ -45,7 +47,10 @@ pub(super) enum Decoded {
 /// `frame` has no length prefix.
 pub(super) fn header(mut frame: Bytes) -> Result<Header, String> {
     if frame.len() < 10 {
-        return Err(format!("a request of {} bytes is shorter than a header", frame.len()));
+        return Err(format!(
+            "a request of {} bytes is shorter than a header",
+            frame.len()
+        ));
     }
     let api = frame.get_i16();
     let version = frame.get_i16();
@@ -53,9 +58,18 @@ pub(super) fn header(mut frame: Bytes) -> Result<Header, String> {
     let id_bytes = frame.get_i16();
     let id_length = usize::try_from(id_bytes).unwrap_or(0);
     if api < 0 || version < 0 || id_bytes < -1 || id_length > frame.len() {
-        return Err(format!("a request header is invalid (API key {api}, version {version}, client ID of {id_bytes} bytes)"));
+        return Err(format!(
+            "a request header is invalid (API key {api}, version {version}, client ID of \
+             {id_bytes} bytes)"
+        ));
     }
-    Ok(Header { api, version, correlation_id, client_id: frame.split_to(id_length), rest: frame })
+    Ok(Header {
+        api,
+        version,
+        correlation_id,
+        client_id: frame.split_to(id_length),
+        rest: frame,
+    })
 }
 
 pub(super) fn has_version<M: Message>(version: i16) -> bool {
@@ -63,35 +77,65 @@ pub(super) fn has_version<M: Message>(version: i16) -> bool {
 }
 
 pub(super) fn decode<R: Request>(frame: &Bytes, api: ApiKey, version: i16) -> Result<R, String> {
-    R::decode(&mut request_body(frame, api, version)?, version).map_err(|error| format!("{error:#}"))
+    R::decode(&mut request_body(frame, api, version)?, version)
+        .map_err(|error| format!("{error:#}"))
 }
 
-pub(super) fn body(frame: &Bytes, header: &Header, view: &ProxyView) -> Result<(Body, Decoded), String> {
+pub(super) fn body(
+    frame: &Bytes,
+    header: &Header,
+    view: &ProxyView,
+) -> Result<(Body, Decoded), String> {
     let version = header.version;
     let plain = |body| (body, Decoded::Other);
     let other = || plain(coordination::request(header, view).unwrap_or(Body::Other));
-    let Ok(api) = ApiKey::try_from(header.api) else { return Ok(other()) };
+    let Ok(api) = ApiKey::try_from(header.api) else {
+        return Ok(other());
+    };
     Ok(match api {
         ApiKey::ApiVersions if has_version::<ApiVersionsRequest>(version) => {
             let request: ApiVersionsRequest = decode(frame, api, version)?;
-            let software = (request.client_software_name.to_string(), request.client_software_version.to_string());
-            plain(Body::ApiVersions(Some(software).filter(|(name, _)| !name.is_empty())))
+            let software = (
+                request.client_software_name.to_string(),
+                request.client_software_version.to_string(),
+            );
+            plain(Body::ApiVersions(
+                Some(software).filter(|(name, _)| !name.is_empty()),
+            ))
         }
         ApiKey::Metadata if has_version::<MetadataRequest>(version) => {
-            let topics = decode::<MetadataRequest>(frame, api, version)?.topics.map(|topics| topics.len());
-            plain(Body::Metadata(topics.filter(|topics| version > 0 || *topics > 0)))
+            let topics = decode::<MetadataRequest>(frame, api, version)?
+                .topics
+                .map(|topics| topics.len());
+            plain(Body::Metadata(
+                topics.filter(|topics| version > 0 || *topics > 0),
+            ))
         }
-        ApiKey::Produce if has_version::<ProduceRequest>(version) => produce(decode(frame, api, version)?, view),
-        ApiKey::Fetch if has_version::<FetchRequest>(version) => plain(Body::Fetch(fetch(&decode(frame, api, version)?, view))),
+        ApiKey::Produce if has_version::<ProduceRequest>(version) => {
+            produce(decode(frame, api, version)?, view)
+        }
+        ApiKey::Fetch if has_version::<FetchRequest>(version) => {
+            plain(Body::Fetch(fetch(&decode(frame, api, version)?, view)))
+        }
         ApiKey::OffsetCommit if version <= COMMIT_VERSION_MAX => {
             request_body(frame, api, version)?;
             let (group, topics) = coordination::commit(header).ok_or("it is truncated")?;
-            let commit = Commit { group, offsets: coordination::offsets(&topics, view), transaction: None };
+            let commit = Commit {
+                group,
+                offsets: coordination::offsets(&topics, view),
+                transaction: None,
+            };
             (Body::Commit(commit), Decoded::Commit(topics))
         }
         // A request that cannot be decoded is left for the broker to reject.
-        ApiKey::AddPartitionsToTxn => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::AddPartitions)),
-        ApiKey::CreateTopics => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::CreateTopics)),
+        ApiKey::AddPartitionsToTxn => (
+            Body::Other,
+            decode(frame, api, version).map_or(Decoded::Other, Decoded::AddPartitions),
+        ),
+        ApiKey::CreateTopics => (
+            Body::Other,
+            decode(frame, api, version).map_or(Decoded::Other, Decoded::CreateTopics),
+        ),
         ApiKey::TxnOffsetCommit => match coordination::transactional_commit(header, view) {
             Some((commit, topics)) => (Body::Commit(commit), Decoded::Commit(topics)),
             None => plain(Body::Other),
@@ -105,26 +149,53 @@ fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
     let mut records = Vec::new();
     for topic in &request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
-        for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
-            let Some(header) = produced_batch(log) else { continue };
+        for (index, log) in topic
+            .partition_data
+            .iter()
+            .filter_map(|data| Some((data.index, data.records.as_ref()?)))
+        {
+            let Some(header) = produced_batch(log) else {
+                continue;
+            };
             batches.push((partition(&name, index), header));
             if view.follows_rules || !view.rejected.is_empty() {
                 records.push(record_hashes(log.clone()));
             }
         }
     }
-    let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());
-    let produce = Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches, records, resent: Vec::new() };
+    let transaction = request
+        .transactional_id
+        .as_ref()
+        .map(|id| id.to_string())
+        .filter(|id| !id.is_empty());
+    let produce = Produce {
+        acks: request.acks,
+        timeout: millis(request.timeout_ms),
+        transaction,
+        batches,
+        records,
+        resent: Vec::new(),
+    };
     (Body::Produce(produce), Decoded::Produce(request))
 }
 
 /// The hashes of a Produce request's records, by partition.
-pub(super) fn produced_records(frame: &Bytes, version: i16, view: &ProxyView) -> BTreeMap<TopicPartition, Vec<u64>> {
+pub(super) fn produced_records(
+    frame: &Bytes,
+    version: i16,
+    view: &ProxyView,
+) -> BTreeMap<TopicPartition, Vec<u64>> {
     let mut records = BTreeMap::new();
-    for topic in decode::<ProduceRequest>(frame, ApiKey::Produce, version).into_iter().flat_map(|request| request.topic_data) {
+    for topic in decode::<ProduceRequest>(frame, ApiKey::Produce, version)
+        .into_iter()
+        .flat_map(|request| request.topic_data)
+    {
         let name = view.topic(&topic.name, topic.topic_id);
         for data in topic.partition_data {
-            records.insert(partition(&name, data.index), record_hashes(data.records.unwrap_or_default()));
+            records.insert(
+                partition(&name, data.index),
+                record_hashes(data.records.unwrap_or_default()),
+            );
         }
     }
     records
@@ -132,8 +203,14 @@ pub(super) fn produced_records(frame: &Bytes, version: i16, view: &ProxyView) ->
 
 /// Empty for a batch that cannot be decoded, which the broker will reject.
 fn record_hashes(mut log: Bytes) -> Vec<u64> {
-    let Ok(Some(batch)) = next_unpacked(&mut log) else { return Vec::new() };
-    batch.records().map_while(Result::ok).map(|record| FxBuildHasher.hash_one((record.key, record.value))).collect()
+    let Ok(Some(batch)) = next_unpacked(&mut log) else {
+        return Vec::new();
+    };
+    batch
+        .records()
+        .map_while(Result::ok)
+        .map(|record| FxBuildHasher.hash_one((record.key, record.value)))
+        .collect()
 }
 
 fn fetch(request: &FetchRequest, view: &ProxyView) -> Fetch {
@@ -141,11 +218,21 @@ fn fetch(request: &FetchRequest, view: &ProxyView) -> Fetch {
     let mut forgotten = Vec::new();
     for topic in &request.topics {
         let name = view.topic(&topic.topic, topic.topic_id);
-        offsets.extend(topic.partitions.iter().map(|wanted| (partition(&name, wanted.partition), Some(wanted.fetch_offset))));
+        offsets.extend(topic.partitions.iter().map(|wanted| {
+            (
+                partition(&name, wanted.partition),
+                Some(wanted.fetch_offset),
+            )
+        }));
     }
     for topic in &request.forgotten_topics_data {
         let name = view.topic(&topic.topic, topic.topic_id);
-        forgotten.extend(topic.partitions.iter().map(|index| partition(&name, *index)));
+        forgotten.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|index| partition(&name, *index)),
+        );
     }
     Fetch {
         max_wait: millis(request.max_wait_ms),

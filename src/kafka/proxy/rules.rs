@@ -19,7 +19,8 @@ pub(crate) struct Rule {
     pub(crate) api: Option<i16>,
     pub(crate) phase: Option<ClientPhase>,
     pub(crate) precondition: Option<Precondition>,
-    /// For this long after a firing, the fault hits every request that it applies to. A reset hits every request to that broker.
+    /// For this long after a firing, the fault hits every request that it applies to. A reset hits
+    /// every request to that broker.
     pub(crate) duration: Duration,
     /// Requests match only once the rule at this position has fired, and `after_for` has passed.
     pub(crate) after: Option<usize>,
@@ -52,7 +53,9 @@ impl Rule {
     fn applies_to(&self, call: &Call) -> bool {
         self.api.is_none_or(|api| api == call.api)
             && self.fault.applies_to(call)
-            && self.precondition.is_none_or(|needed| call.preconditions.contains(&needed))
+            && self
+                .precondition
+                .is_none_or(|needed| call.preconditions.contains(&needed))
     }
 }
 
@@ -63,25 +66,43 @@ struct CountedRule {
     fired: u64,
     fired_at: Option<Moment>,
     broker: Option<BrokerId>,
-    /// The hash of the first record of each batch at which it last fired, until a rule fires at their retry.
+    /// The hash of the first record of each batch at which it last fired, until a rule fires at
+    /// their retry.
     records: Vec<u64>,
 }
 
 impl CountedRule {
     fn new(rule: Rule) -> Self {
-        Self { rule, matched: 0, fired: 0, fired_at: None, broker: None, records: Vec::new() }
+        Self {
+            rule,
+            matched: 0,
+            fired: 0,
+            fired_at: None,
+            broker: None,
+            records: Vec::new(),
+        }
     }
 
     fn still_hits(&self, call: &Call, broker: BrokerId) -> bool {
-        let is_hit =
-            if matches!(self.rule.fault, Fault::LoseRequest(_)) { self.broker == Some(broker) } else { self.rule.applies_to(call) };
-        is_hit && self.fired_at.is_some_and(|at| call.sent_at < at + self.rule.duration)
+        let is_hit = if matches!(self.rule.fault, Fault::LoseRequest(_)) {
+            self.broker == Some(broker)
+        } else {
+            self.rule.applies_to(call)
+        };
+        is_hit
+            && self
+                .fired_at
+                .is_some_and(|at| call.sent_at < at + self.rule.duration)
     }
 }
 
 /// The hashes of the records of each batch.
 fn batches(call: &Call) -> &[Vec<u64>] {
-    if let Body::Produce(produce) = &call.body { &produce.records } else { &[] }
+    if let Body::Produce(produce) = &call.body {
+        &produce.records
+    } else {
+        &[]
+    }
 }
 
 /// The plan's rules in their order, and after them the rule of the last `protocol` step.
@@ -93,7 +114,10 @@ pub(crate) struct Rules {
 
 impl Rules {
     pub(crate) fn new(planned: &[Rule]) -> Self {
-        Self { all: planned.iter().copied().map(CountedRule::new).collect(), planned: planned.len() }
+        Self {
+            all: planned.iter().copied().map(CountedRule::new).collect(),
+            planned: planned.len(),
+        }
     }
 
     /// If a step's rule was in force, returns how often it fired.
@@ -108,7 +132,8 @@ impl Rules {
         self.all.len() > self.planned
     }
 
-    /// The rule whose fault hits the request, and the position and the fault of the plan's rule that fires on it, if one does.
+    /// The rule whose fault hits the request, and the position and the fault of the plan's rule
+    /// that fires on it, if one does.
     pub(super) fn choose(
         &mut self,
         call: &Call,
@@ -116,31 +141,65 @@ impl Rules {
         phase: impl Fn() -> ClientPhase,
         rng: &mut ChaCha12Rng,
     ) -> Option<(Rule, Option<(usize, Fault)>)> {
-        let lasting = self.all.iter().find(|one| one.still_hits(call, broker)).map(|one| one.rule);
-        let Some(at) = self.fire(call, lasting.is_some(), phase, rng) else { return lasting.map(|rule| (rule, None)) };
+        let lasting = self
+            .all
+            .iter()
+            .find(|one| one.still_hits(call, broker))
+            .map(|one| one.rule);
+        let Some(at) = self.fire(call, lasting.is_some(), phase, rng) else {
+            return lasting.map(|rule| (rule, None));
+        };
         self.all[at].broker = Some(broker);
         let rule = self.all[at].rule;
-        Some((lasting.unwrap_or(rule), (at < self.planned).then_some((at, rule.fault))))
+        Some((
+            lasting.unwrap_or(rule),
+            (at < self.planned).then_some((at, rule.fault)),
+        ))
     }
 
-    /// Fires the first rule that is due. Every rule counts the request, but only an action counts one that `has_fault` already.
-    fn fire(&mut self, call: &Call, has_fault: bool, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<usize> {
+    /// Fires the first rule that is due. Every rule counts the request, but only an action counts
+    /// one that `has_fault` already.
+    fn fire(
+        &mut self,
+        call: &Call,
+        has_fault: bool,
+        phase: impl Fn() -> ClientPhase,
+        rng: &mut ChaCha12Rng,
+    ) -> Option<usize> {
         let mut chosen = None;
         for at in 0..self.all.len() {
             let CountedRule { rule, fired, .. } = self.all[at];
-            let repeats = |earlier: usize| batches(call).iter().flatten().any(|record| self.all[earlier].records.contains(record));
-            let is_in = |wanted| if wanted == ClientPhase::Retry { rule.after.is_some_and(repeats) } else { wanted == phase() };
+            let repeats = |earlier: usize| {
+                batches(call)
+                    .iter()
+                    .flatten()
+                    .any(|record| self.all[earlier].records.contains(record))
+            };
+            let is_in = |wanted| {
+                if wanted == ClientPhase::Retry {
+                    rule.after.is_some_and(repeats)
+                } else {
+                    wanted == phase()
+                }
+            };
             let is_match = fired < rule.times
                 && rule.applies_to(call)
                 && (!has_fault || rule.fault == Fault::Action)
                 && (at >= self.planned || rule.fault.reaches_client(call))
-                && rule.after.is_none_or(|earlier| self.all[earlier].fired_at.is_some_and(|at| call.sent_at.since(at) >= rule.after_for))
+                && rule.after.is_none_or(|earlier| {
+                    self.all[earlier]
+                        .fired_at
+                        .is_some_and(|at| call.sent_at.since(at) >= rule.after_for)
+                })
                 && rule.phase.is_none_or(is_in);
             if !is_match {
                 continue;
             }
             self.all[at].matched += 1;
-            if chosen.is_none() && self.all[at].matched >= rule.nth && rng.random::<f64>() < rule.share {
+            if chosen.is_none()
+                && self.all[at].matched >= rule.nth
+                && rng.random::<f64>() < rule.share
+            {
                 chosen = Some(at);
             }
         }
@@ -148,7 +207,10 @@ impl Rules {
         let rule = self.all[at].rule;
         self.all[at].fired += 1;
         self.all[at].fired_at = Some(call.sent_at);
-        self.all[at].records = batches(call).iter().filter_map(|records| records.first().copied()).collect();
+        self.all[at].records = batches(call)
+            .iter()
+            .filter_map(|records| records.first().copied())
+            .collect();
         if let Some(earlier) = rule.after
             && rule.phase == Some(ClientPhase::Retry)
         {
@@ -168,29 +230,80 @@ mod tests {
     fn call(api: i16, ms: u64, body: Body) -> Call {
         let sent_at = Moment(ms * 1_000);
         let preconditions = Vec::new();
-        Call { api, version: 9, correlation_id: 0, client_id: None, bytes: 0, sent_at, expects_response: true, body, preconditions }
+        Call {
+            api,
+            version: 9,
+            correlation_id: 0,
+            client_id: None,
+            bytes: 0,
+            sent_at,
+            expects_response: true,
+            body,
+            preconditions,
+        }
     }
 
-    fn choose(rules: &mut Rules, call: &Call, broker: i32) -> Option<(Rule, Option<(usize, Fault)>)> {
-        rules.choose(call, BrokerId(broker), || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1))
+    fn choose(
+        rules: &mut Rules,
+        call: &Call,
+        broker: i32,
+    ) -> Option<(Rule, Option<(usize, Fault)>)> {
+        rules.choose(
+            call,
+            BrokerId(broker),
+            || ClientPhase::Recovery,
+            &mut ChaCha12Rng::seed_from_u64(1),
+        )
     }
 
     #[test]
     fn a_lasting_reset_hits_every_request_to_one_broker() {
         let reset = Rule::always(Fault::LoseRequest(Duration::ZERO));
-        let mut rules = Rules::new(&[Rule { times: 1, api: Some(12), duration: Duration::from_secs(1), ..reset }]);
-        for (api, ms, broker, is_hit) in [(3, 0, 2, false), (12, 10, 2, true), (3, 20, 2, true), (12, 30, 1, false), (12, 1_010, 2, false)]
-        {
-            assert_eq!(choose(&mut rules, &call(api, ms, Body::Other), broker).is_some(), is_hit, "{ms}");
+        let mut rules = Rules::new(&[Rule {
+            times: 1,
+            api: Some(12),
+            duration: Duration::from_secs(1),
+            ..reset
+        }]);
+        for (api, ms, broker, is_hit) in [
+            (3, 0, 2, false),
+            (12, 10, 2, true),
+            (3, 20, 2, true),
+            (12, 30, 1, false),
+            (12, 1_010, 2, false),
+        ] {
+            assert_eq!(
+                choose(&mut rules, &call(api, ms, Body::Other), broker).is_some(),
+                is_hit,
+                "{ms}"
+            );
         }
     }
 
     #[test]
     fn a_retry_is_the_next_request_with_the_records_of_the_earlier_firing() {
-        let first = Rule { times: 1, ..Rule::always(Fault::LoseRequest(Duration::ZERO)) };
-        let mut rules = Rules::new(&[first, Rule { after: Some(0), phase: Some(ClientPhase::Retry), times: 2, ..first }]);
+        let first = Rule {
+            times: 1,
+            ..Rule::always(Fault::LoseRequest(Duration::ZERO))
+        };
+        let mut rules = Rules::new(&[
+            first,
+            Rule {
+                after: Some(0),
+                phase: Some(ClientPhase::Retry),
+                times: 2,
+                ..first
+            },
+        ]);
         let mut choose = |records: &[u64]| {
-            let call = call(0, 0, Body::Produce(Produce { records: vec![records.to_vec()], ..Produce::default() }));
+            let call = call(
+                0,
+                0,
+                Body::Produce(Produce {
+                    records: vec![records.to_vec()],
+                    ..Produce::default()
+                }),
+            );
             choose(&mut rules, &call, 1).and_then(|(_, fired)| Some(fired?.0))
         };
         let requests: [&[u64]; 4] = [&[1, 2], &[3], &[4, 1, 2], &[1, 2]];

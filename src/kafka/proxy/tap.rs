@@ -12,7 +12,9 @@ use rand_chacha::ChaCha12Rng;
 
 use super::fault::Fault;
 use super::login::Login;
-use super::model::{Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView, must_be_retried};
+use super::model::{
+    Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView, must_be_retried,
+};
 use super::namespace::{Admission, Placeholders};
 use super::preconditions;
 use super::request::{self, Header};
@@ -63,7 +65,8 @@ struct PendingRequest {
     response: Option<Bytes>,
     /// Sent instead of the broker's response.
     replacement: Option<Bytes>,
-    /// Of a request with a fault, and of a Produce request, whose records are decoded only if the broker rejects them.
+    /// Of a request with a fault, and of a Produce request, whose records are decoded only if the
+    /// broker rejects them.
     frame: Option<Bytes>,
     placeholders: Placeholders,
     /// Neither a fault nor the namespace adds an error to the response.
@@ -86,13 +89,17 @@ pub(crate) struct Tap {
     held: Option<(Bytes, Duration)>,
     /// `None`: SASL requests go to the broker.
     login: Option<Login>,
-    /// The last Fetch response was throttled. The client is then within its quota again, and gets records.
+    /// The last Fetch response was throttled. The client is then within its quota again, and gets
+    /// records.
     was_throttled: bool,
 }
 
 impl Tap {
     pub(crate) fn new(login: Option<Login>) -> Self {
-        Self { login, ..Self::default() }
+        Self {
+            login,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -103,7 +110,8 @@ impl Tap {
         self.has_begun
     }
 
-    /// The broker's address is gone. Requests are still observed, but nothing passes in either direction.
+    /// The broker's address is gone. Requests are still observed, but nothing passes in either
+    /// direction.
     pub(crate) fn fall_silent(&mut self, now: Moment) {
         self.is_cut = true;
         self.is_lost = true;
@@ -112,7 +120,9 @@ impl Tap {
 
     /// Returns whether the last SASL message was rejected because of a step.
     fn report_rejection(&mut self, context: &mut TapContext<'_>) -> bool {
-        let Some(why) = self.login.as_mut().and_then(|login| login.rejection.take()) else { return false };
+        let Some(why) = self.login.as_mut().and_then(|login| login.rejection.take()) else {
+            return false;
+        };
         (context.observe)(ProxyEvent::Access(why));
         self.not_before = self.not_before.max(context.now + FAILED_LOGIN_DELAY);
         true
@@ -128,14 +138,27 @@ impl Tap {
     }
 
     /// Handles a request frame and returns the frame to forward now, if any.
-    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
+    pub(crate) fn request(
+        &mut self,
+        mut frame: Bytes,
+        context: &mut TapContext<'_>,
+    ) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             // A broker that rejects the handshake would take this frame for a request.
-            if context.view.namespace.is_some() && self.in_flight().any(|call| call.api == ApiKey::SaslHandshake as i16) {
-                return Err(CloseReason::Violation("it did not wait for the response to its SaslHandshake".to_owned()));
+            if context.view.namespace.is_some()
+                && self
+                    .in_flight()
+                    .any(|call| call.api == ApiKey::SaslHandshake as i16)
+            {
+                return Err(CloseReason::Violation(
+                    "it did not wait for the response to its SaslHandshake".to_owned(),
+                ));
             }
             self.tokens -= 1;
-            let response = self.login.as_mut().map(|login| login.respond_to_token(&frame[4..], context.now));
+            let response = self
+                .login
+                .as_mut()
+                .map(|login| login.respond_to_token(&frame[4..], context.now));
             // Without a response header, a broker can only close the connection.
             if self.report_rejection(context) {
                 self.is_cut = true;
@@ -143,13 +166,29 @@ impl Tap {
                 return Ok(None);
             }
             let response = response.transpose().map_err(CloseReason::Violation)?;
-            self.pending.push_back(PendingRequest { response, ..PendingRequest::default() });
+            self.pending.push_back(PendingRequest {
+                response,
+                ..PendingRequest::default()
+            });
             return Ok(self.login.is_none().then_some(frame));
         }
         let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
-        let Header { api, version, correlation_id, .. } = header;
-        let invalid = |why| CloseReason::Violation(format!("a {} request of version {version} is invalid: {why}", api_name(api)));
-        if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api && version > *max) {
+        let Header {
+            api,
+            version,
+            correlation_id,
+            ..
+        } = header;
+        let invalid = |why| {
+            CloseReason::Violation(format!(
+                "a {} request of version {version} is invalid: {why}",
+                api_name(api)
+            ))
+        };
+        if let Some((_, max)) = REWRITTEN
+            .iter()
+            .find(|(key, max)| *key as i16 == api && version > *max)
+        {
             return Err(invalid(format!("the proxy offers versions up to {max}")));
         }
         let mut placeholders = Placeholders::default();
@@ -157,64 +196,121 @@ impl Tap {
             (frame, placeholders) = match namespace.request(frame, &header).map_err(invalid)? {
                 Admission::Forward(frame, placeholders) => (frame, placeholders),
                 Admission::Respond(response) => {
-                    self.pending.push_back(PendingRequest { response: Some(response), ..PendingRequest::default() });
+                    self.pending.push_back(PendingRequest {
+                        response: Some(response),
+                        ..PendingRequest::default()
+                    });
                     return Ok(None);
                 }
             };
             header = request::header(frame.slice(4..)).map_err(invalid)?;
         }
-        let (mut body, decoded) = request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
+        let (mut body, decoded) =
+            request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
         if let Body::Produce(produce) = &mut body {
-            produce.resent = produce.records.iter().flatten().copied().filter(|record| context.view.rejected.remove(record)).collect();
+            produce.resent = produce
+                .records
+                .iter()
+                .flatten()
+                .copied()
+                .filter(|record| context.view.rejected.remove(record))
+                .collect();
         }
         self.tokens = sasl_tokens(&header).map_err(invalid)?;
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
         let expects_response = expects_response(&body, &header);
-        let preconditions =
-            if context.view.follows_rules { preconditions::of(&frame.slice(4..), &header, &body, context.view) } else { Vec::new() };
+        let preconditions = if context.view.follows_rules {
+            preconditions::of(&frame.slice(4..), &header, &body, context.view)
+        } else {
+            Vec::new()
+        };
         let bytes = frame.len();
         let sent_at = context.now;
-        let call = Call { api, version, correlation_id, client_id, bytes, sent_at, expects_response, body, preconditions };
+        let call = Call {
+            api,
+            version,
+            correlation_id,
+            client_id,
+            bytes,
+            sent_at,
+            expects_response,
+            body,
+            preconditions,
+        };
         (context.observe)(ProxyEvent::Request(&call));
-        if !self.is_lost && self.login.as_ref().is_some_and(|login| login.has_expired(&call)) {
+        if !self.is_lost
+            && self
+                .login
+                .as_ref()
+                .is_some_and(|login| login.has_expired(&call))
+        {
             self.is_cut = true;
             self.lose(Duration::ZERO, context);
         }
         let sasl_response = match &mut self.login {
-            Some(login) if !self.is_cut => login.respond(&call, &header).map_err(CloseReason::Violation)?,
+            Some(login) if !self.is_cut => login
+                .respond(&call, &header)
+                .map_err(CloseReason::Violation)?,
             _ => None,
         };
         self.report_rejection(context);
         let fault = self.choose(&call, &frame, context);
-        let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
-        let kept = (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
+        let own = fault
+            .and_then(|fault| fault.respond(&call, decoded, context.view))
+            .transpose()
+            .map_err(CloseReason::Violation)?;
+        let kept =
+            (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
         let has_brokers_errors = fault.is_none() && placeholders.is_empty();
-        let mut pending = PendingRequest { fault, frame: kept, placeholders, has_brokers_errors, ..PendingRequest::default() };
+        let mut pending = PendingRequest {
+            fault,
+            frame: kept,
+            placeholders,
+            has_brokers_errors,
+            ..PendingRequest::default()
+        };
         match (fault, own) {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
-            (Some(Fault::ErrorAfter { api, code }), None) => pending.fault = Some(Fault::Error { api, code }),
+            (Some(Fault::ErrorAfter { api, code }), None) => {
+                pending.fault = Some(Fault::Error { api, code })
+            }
             (_, own @ Some(_)) => {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
                 pending.fault = None;
                 pending.response = own;
             }
-            (_, None) => pending.response = sasl_response.or(unsupported_version(&call).transpose().map_err(CloseReason::Violation)?),
+            (_, None) => {
+                pending.response = sasl_response.or(unsupported_version(&call)
+                    .transpose()
+                    .map_err(CloseReason::Violation)?)
+            }
         }
         let is_forwarded = pending.response.is_none() && !self.is_cut;
         if expects_response {
-            self.pending.push_back(PendingRequest { call: Some(call), ..pending });
+            self.pending.push_back(PendingRequest {
+                call: Some(call),
+                ..pending
+            });
         }
         Ok(is_forwarded.then_some(frame))
     }
 
     /// Applies the faults that end the connection at a request, and returns any other.
-    fn choose(&mut self, call: &Call, frame: &Bytes, context: &mut TapContext<'_>) -> Option<Fault> {
+    fn choose(
+        &mut self,
+        call: &Call,
+        frame: &Bytes,
+        context: &mut TapContext<'_>,
+    ) -> Option<Fault> {
         if self.is_lost {
             return None;
         }
-        let (Rule { fault, wait, .. }, fired) = context.rules.choose(call, context.broker, context.phase, context.rng)?;
+        let (Rule { fault, wait, .. }, fired) =
+            context
+                .rules
+                .choose(call, context.broker, context.phase, context.rng)?;
         if let Some((rule, fault)) = fired {
             (context.observe)(ProxyEvent::Fired { rule, fault });
         }
@@ -226,7 +322,10 @@ impl Tap {
             Fault::LoseRequest(silence) => silence,
             Fault::Hold(delay) => {
                 // The broker has not seen the rest of a SASL exchange that the proxy answers.
-                let is_sasl = matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate));
+                let is_sasl = matches!(
+                    ApiKey::try_from(call.api),
+                    Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+                );
                 if !is_sasl || self.login.is_none() {
                     self.held = Some((frame.clone(), delay));
                 }
@@ -257,12 +356,22 @@ impl Tap {
         if self.is_lost {
             return Err(CloseReason::Injected);
         }
-        let Some(mut frame) = self.pending.front_mut().and_then(|first| first.response.take()).or_else(&mut arrived) else {
+        let Some(mut frame) = self
+            .pending
+            .front_mut()
+            .and_then(|first| first.response.take())
+            .or_else(&mut arrived)
+        else {
             return Ok(None);
         };
-        let unexpected = || CloseReason::Violation("the broker sent a response that matches no request".to_owned());
+        let unexpected = || {
+            CloseReason::Violation("the broker sent a response that matches no request".to_owned())
+        };
         let first = self.pending.front_mut().ok_or_else(unexpected)?;
-        match first.fault.take_if(|fault| matches!(fault, Fault::Delay { .. } | Fault::LoseResponse(_))) {
+        match first
+            .fault
+            .take_if(|fault| matches!(fault, Fault::Delay { .. } | Fault::LoseResponse(_)))
+        {
             Some(Fault::Delay { delay, .. }) => {
                 (context.observe)(ProxyEvent::Injected(delay));
                 self.not_before = context.now + delay;
@@ -274,11 +383,17 @@ impl Tap {
             }
             Some(Fault::LoseResponse(silence)) => {
                 self.lose(silence, context);
-                return if context.now < self.not_before { Ok(None) } else { Err(CloseReason::Injected) };
+                return if context.now < self.not_before {
+                    Ok(None)
+                } else {
+                    Err(CloseReason::Injected)
+                };
             }
             _ => {}
         }
-        let Some(call) = &first.call else { return Ok(self.pending.pop_front().map(|_| frame)) };
+        let Some(call) = &first.call else {
+            return Ok(self.pending.pop_front().map(|_| frame));
+        };
         if correlation_id_of(&frame[4..]) != Some(call.correlation_id) {
             return Err(unexpected());
         }
@@ -290,30 +405,50 @@ impl Tap {
         }
         let bytes = frame.len();
         if let Some(namespace) = &mut context.view.namespace {
-            frame = namespace.filter(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
+            frame = namespace
+                .filter(frame, call, &first.placeholders)
+                .map_err(CloseReason::Violation)?;
         }
         if call.api == ApiKey::Fetch as i16 {
-            first.fault.take_if(|fault| matches!(fault, Fault::Throttle(_)) && self.was_throttled);
+            first
+                .fault
+                .take_if(|fault| matches!(fault, Fault::Throttle(_)) && self.was_throttled);
             self.was_throttled = matches!(first.fault, Some(Fault::Throttle(_)));
         }
         let fault = first.fault;
-        let mut rewrite = Rewrite { call, request: first.frame.as_ref(), context, fault, is_changed: false, is_injected: false };
+        let mut rewrite = Rewrite {
+            call,
+            request: first.frame.as_ref(),
+            context,
+            fault,
+            is_changed: false,
+            is_injected: false,
+        };
         let (mut frame, mut reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
         if call.api == ApiKey::SaslHandshake as i16 && reply.error.is_some() {
             self.tokens = 0;
         }
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
-            let muted = if let Some(Fault::Throttle(time)) = fault { time } else { Duration::ZERO };
+            let muted = if let Some(Fault::Throttle(time)) = fault {
+                time
+            } else {
+                Duration::ZERO
+            };
             self.not_before = context.now + muted;
             (context.observe)(ProxyEvent::Injected(muted));
         }
-        if let (Some(request), Body::Produce(produce), Content::Partitions(replies)) = (&first.frame, &call.body, &mut reply.content)
+        if let (Some(request), Body::Produce(produce), Content::Partitions(replies)) =
+            (&first.frame, &call.body, &mut reply.content)
             && !is_replaced
         {
             note_rejected((request, produce), call.version, replies, context.view);
         }
-        (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
+        (context.observe)(ProxyEvent::Response {
+            call,
+            reply: &reply,
+            bytes,
+        });
         if let Some(owner) = context.view.owner.as_ref()
             && first.has_brokers_errors
             && let Some(code) = reply.authorization_error()
@@ -321,36 +456,53 @@ impl Tap {
             owner.unauthorized(call.api, code);
         }
         if let Some(namespace) = &context.view.namespace {
-            frame = namespace.response(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
+            frame = namespace
+                .response(frame, call, &first.placeholders)
+                .map_err(CloseReason::Violation)?;
         }
         self.pending.pop_front();
         Ok(Some(frame))
     }
 
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Call> {
-        self.pending.iter().filter_map(|pending| pending.call.as_ref())
+        self.pending
+            .iter()
+            .filter_map(|pending| pending.call.as_ref())
     }
 }
 
-/// Identifies the records that are not in the log, or that are there only if the offset in the response survives an election.
-fn note_rejected((request, produce): (&Bytes, &Produce), version: i16, replies: &mut [PartitionReply], view: &mut ProxyView) {
+/// Identifies the records that are not in the log, or that are there only if the offset in the
+/// response survives an election.
+fn note_rejected(
+    (request, produce): (&Bytes, &Produce),
+    version: i16,
+    replies: &mut [PartitionReply],
+    view: &mut ProxyView,
+) {
     let mut records = None;
     for reply in replies {
         let Some(code) = reply.error else { continue };
         let is_rejected = match code {
             // After any other error, the records of a transaction end with its abort.
             _ if produce.transaction.is_some() => must_be_retried(code),
-            ErrorCode::UNKNOWN_SERVER_ERROR | ErrorCode::DUPLICATE_SEQUENCE_NUMBER | ErrorCode::NETWORK_EXCEPTION => false,
+            ErrorCode::UNKNOWN_SERVER_ERROR
+            | ErrorCode::DUPLICATE_SEQUENCE_NUMBER
+            | ErrorCode::NETWORK_EXCEPTION => false,
             // Without an offset, nothing can show later that the log lacks them.
-            ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => reply.offset.is_some(),
+            ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => {
+                reply.offset.is_some()
+            }
             _ => true,
         };
         if !is_rejected {
             continue;
         }
-        let records = records.get_or_insert_with(|| request::produced_records(request, version, view));
+        let records =
+            records.get_or_insert_with(|| request::produced_records(request, version, view));
         reply.rejected = records.remove(&reply.partition).unwrap_or_default();
-        reply.rejected.truncate(REJECTED_MAX.saturating_sub(view.rejected.len()));
+        reply
+            .rejected
+            .truncate(REJECTED_MAX.saturating_sub(view.rejected.len()));
         view.rejected.extend(&reply.rejected);
     }
 }
@@ -375,12 +527,17 @@ fn sasl_tokens(header: &Header) -> Result<u8, String> {
     }
 }
 
-/// The proxy cannot cap the versions in a response that it cannot decode, so it makes the client retry with an older version (KIP-511).
+/// The proxy cannot cap the versions in a response that it cannot decode, so it makes the client
+/// retry with an older version (KIP-511).
 fn unsupported_version(call: &Call) -> Option<Result<Bytes, String>> {
     let max = ApiVersionsResponse::VERSIONS.max;
     (call.api == ApiKey::ApiVersions as i16 && call.version > max).then(|| {
-        let own = ApiVersion::default().with_api_key(call.api).with_max_version(max);
-        let response = ApiVersionsResponse::default().with_error_code(ErrorCode::UNSUPPORTED_VERSION.0).with_api_keys(vec![own]);
+        let own = ApiVersion::default()
+            .with_api_key(call.api)
+            .with_max_version(max);
+        let response = ApiVersionsResponse::default()
+            .with_error_code(ErrorCode::UNSUPPORTED_VERSION.0)
+            .with_api_keys(vec![own]);
         encode_response(call.correlation_id, 0, &response)
     })
 }

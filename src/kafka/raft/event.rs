@@ -1,4 +1,5 @@
-//! Events from tailing the metadata log: records, commits and controller changes. Their times come from the clock that the tail was given.
+//! Events from tailing the metadata log: records, commits and controller changes. Their times come
+//! from the clock that the tail was given.
 
 use std::fmt::Debug;
 
@@ -27,7 +28,8 @@ pub enum TailEvent<'a> {
         /// Why it is reported.
         why: ImageReason,
     },
-    /// A record arrived, possibly uncommitted. Before the first image, only records that cannot be applied are reported.
+    /// A record arrived, possibly uncommitted. Before the first image, only records that cannot be
+    /// applied are reported.
     Record(&'a TailRecord),
     /// The high watermark advanced.
     Committed {
@@ -36,8 +38,8 @@ pub enum TailEvent<'a> {
         /// When the previous response, with a lower high watermark, arrived.
         not_before: Option<Moment>,
     },
-    /// Records reported as uncommitted were withdrawn: the new active controller lacks them, or its snapshot does not show whether it has
-    /// them. An image without them follows.
+    /// Records reported as uncommitted were withdrawn: the new active controller lacks them, or its
+    /// snapshot does not show whether it has them. An image without them follows.
     Truncated {
         /// The first removed offset.
         to_offset: i64,
@@ -62,7 +64,8 @@ pub enum ImageReason {
     First,
     /// The start of the log was deleted before it was read, so the image is based on a snapshot.
     Snapshot,
-    /// Records were truncated or a transaction was aborted. This image includes uncommitted records.
+    /// Records were truncated or a transaction was aborted. This image includes uncommitted
+    /// records.
     Truncated,
     /// Committed records were truncated, so the whole log was read again.
     Anew,
@@ -75,7 +78,8 @@ pub struct TailRecord {
     pub offset: i64,
     /// Epoch of the active controller that wrote it.
     pub controller_epoch: LeaderEpoch,
-    /// The batch timestamp in Unix milliseconds, by the controller's clock. It is taken when the batch is created, before it is written.
+    /// The batch timestamp in Unix milliseconds, by the controller's clock. It is taken when the
+    /// batch is created, before it is written.
     pub timestamp_ms: i64,
     /// The decoded content.
     pub entry: LogEntry,

@@ -1,6 +1,8 @@
-//! The local copy of the metadata log: a committed image, a latest image, and the uncommitted records between them.
+//! The local copy of the metadata log: a committed image, a latest image, and the uncommitted
+//! records between them.
 //!
-//! A controller failover can truncate uncommitted records. The latest image is then rebuilt from the committed one.
+//! A controller failover can truncate uncommitted records. The latest image is then rebuilt from
+//! the committed one.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -59,7 +61,14 @@ pub(super) enum AppendError {
 impl LocalLog {
     /// A log that begins with a snapshot.
     pub(super) fn loaded(image: Image, at: OffsetAndEpoch, skipped: Skipped) -> Self {
-        Self { committed: image.clone(), committed_to: at, latest: image, end: at, pending: VecDeque::new(), skipped }
+        Self {
+            committed: image.clone(),
+            committed_to: at,
+            latest: image,
+            end: at,
+            pending: VecDeque::new(),
+            skipped,
+        }
     }
 
     pub(super) fn end(&self) -> OffsetAndEpoch {
@@ -88,9 +97,16 @@ impl LocalLog {
     }
 
     /// Appends a batch and passes each new record to `emit`.
-    pub(super) fn append(&mut self, batch: &LogBatch, mut emit: impl FnMut(&TailRecord)) -> Result<(), AppendError> {
+    pub(super) fn append(
+        &mut self,
+        batch: &LogBatch,
+        mut emit: impl FnMut(&TailRecord),
+    ) -> Result<(), AppendError> {
         if batch.base_offset > self.end.offset {
-            return Err(AppendError::Gap { offset: batch.base_offset, end: self.end.offset });
+            return Err(AppendError::Gap {
+                offset: batch.base_offset,
+                end: self.end.offset,
+            });
         }
         for record in batch.records() {
             let record = record?;
@@ -100,11 +116,29 @@ impl LocalLog {
             let entry = decode_entry(batch.is_control, &record);
             let change = apply_entry(&mut self.latest, &entry);
             self.count(&entry, &change);
-            self.end = OffsetAndEpoch { offset: record.offset + 1, epoch: batch.leader_epoch };
-            let LogRecord { offset, timestamp_ms, .. } = record;
-            let emitted = TailRecord { offset, controller_epoch: LeaderEpoch(batch.leader_epoch), timestamp_ms, entry, change };
+            self.end = OffsetAndEpoch {
+                offset: record.offset + 1,
+                epoch: batch.leader_epoch,
+            };
+            let LogRecord {
+                offset,
+                timestamp_ms,
+                ..
+            } = record;
+            let emitted = TailRecord {
+                offset,
+                controller_epoch: LeaderEpoch(batch.leader_epoch),
+                timestamp_ms,
+                entry,
+                change,
+            };
             emit(&emitted);
-            self.pending.push_back(PendingRecord { offset, epoch: batch.leader_epoch, timestamp_ms, entry: emitted.entry });
+            self.pending.push_back(PendingRecord {
+                offset,
+                epoch: batch.leader_epoch,
+                timestamp_ms,
+                entry: emitted.entry,
+            });
         }
         self.end.offset = self.end.offset.max(batch.next_offset);
         Ok(())
@@ -131,18 +165,28 @@ impl LocalLog {
             let controller_epoch = LeaderEpoch(record.epoch);
             let entry = record.entry.clone();
             let change = apply_entry(&mut image, &entry);
-            emit(&TailRecord { offset: record.offset, controller_epoch, timestamp_ms: record.timestamp_ms, entry, change });
+            emit(&TailRecord {
+                offset: record.offset,
+                controller_epoch,
+                timestamp_ms: record.timestamp_ms,
+                entry,
+                change,
+            });
         }
     }
 
-    /// The offset at which our log diverges from that of a controller whose `epoch` ends at `end_offset`. See Java's
-    /// `ReplicatedLog.truncateToEndOffset`.
+    /// The offset at which our log diverges from that of a controller whose `epoch` ends at
+    /// `end_offset`. See Java's `ReplicatedLog.truncateToEndOffset`.
     pub(super) fn divergence(&self, epoch: i32, end_offset: i64) -> i64 {
         if epoch == 0 {
             return end_offset;
         }
         let of_epoch = self.end_of(epoch);
-        if of_epoch.epoch == epoch { of_epoch.offset.min(end_offset) } else { of_epoch.offset }
+        if of_epoch.epoch == epoch {
+            of_epoch.offset.min(end_offset)
+        } else {
+            of_epoch.offset
+        }
     }
 
     /// The end of the largest epoch that is at most `epoch`.
@@ -150,23 +194,35 @@ impl LocalLog {
         let mut before = self.committed_to.epoch;
         for record in &self.pending {
             if record.epoch > epoch {
-                return OffsetAndEpoch { offset: record.offset, epoch: before };
+                return OffsetAndEpoch {
+                    offset: record.offset,
+                    epoch: before,
+                };
             }
             before = record.epoch;
         }
         self.end
     }
 
-    /// Removes all records from this offset on, which must be uncommitted, and returns their number.
+    /// Removes all records from this offset on, which must be uncommitted, and returns their
+    /// number.
     pub(super) fn truncate(&mut self, to_offset: i64) -> u64 {
-        let kept = self.pending.partition_point(|record| record.offset < to_offset);
+        let kept = self
+            .pending
+            .partition_point(|record| record.offset < to_offset);
         let removed = self.pending.split_off(kept).len();
         self.latest = self.committed.clone();
         for record in &self.pending {
             apply_entry(&mut self.latest, &record.entry);
         }
-        let epoch = self.pending.back().map_or(self.committed_to.epoch, |record| record.epoch);
-        self.end = OffsetAndEpoch { offset: to_offset, epoch };
+        let epoch = self
+            .pending
+            .back()
+            .map_or(self.committed_to.epoch, |record| record.epoch);
+        self.end = OffsetAndEpoch {
+            offset: to_offset,
+            epoch,
+        };
         removed as u64
     }
 
@@ -185,14 +241,26 @@ pub(super) fn decode_entry(is_control: bool, record: &LogRecord<'_>) -> LogEntry
     } else {
         MetadataRecord::decode(value).map(LogEntry::Metadata)
     };
-    entry.unwrap_or_else(|error| LogEntry::Unreadable { reason: error.to_string() })
+    entry.unwrap_or_else(|error| LogEntry::Unreadable {
+        reason: error.to_string(),
+    })
 }
 
 pub(super) fn apply_entry(image: &mut Image, entry: &LogEntry) -> Change {
     match entry {
-        LogEntry::Metadata(record) => image.replay(record).unwrap_or_else(|error| Change::Refused { reason: error.to_string() }),
-        LogEntry::Control(ControlRecord::LeaderChange { leader }) => Change::ControllerElected { node: *leader },
+        LogEntry::Metadata(record) => {
+            image
+                .replay(record)
+                .unwrap_or_else(|error| Change::Refused {
+                    reason: error.to_string(),
+                })
+        }
+        LogEntry::Control(ControlRecord::LeaderChange { leader }) => {
+            Change::ControllerElected { node: *leader }
+        }
         LogEntry::Control(_) => Change::Nothing,
-        LogEntry::Unreadable { reason } => Change::Refused { reason: reason.clone() },
+        LogEntry::Unreadable { reason } => Change::Refused {
+            reason: reason.clone(),
+        },
     }
 }

@@ -1,4 +1,5 @@
-//! The KRaft metadata log: its records, the image that they produce, and a tail that follows the active controller.
+//! The KRaft metadata log: its records, the image that they produce, and a tail that follows the
+//! active controller.
 //!
 //! ```text
 //! tail (tokio task) -> machine (pure: what to ask next) -> ledger (committed, pending) -> image <- record
@@ -7,8 +8,9 @@
 //!        \-> fetch (requests and responses)
 //! ```
 //!
-//! The tail fetches as a Raft observer, so it neither votes nor delays commits. It reports to one [`TailObserver`]. Called by `probe`,
-//! which also queries the brokers for their view of the metadata.
+//! The tail fetches as a Raft observer, so it neither votes nor delays commits. It reports to one
+//! [`TailObserver`]. Called by `probe`, which also queries the brokers for their view of the
+//! metadata.
 
 mod event;
 mod fetch;

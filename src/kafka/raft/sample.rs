@@ -6,8 +6,8 @@ use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
 use super::record::{
-    BrokerChange, BrokerRegistration, ControlRecord, ControllerRegistration, Endpoint, FeatureRange, MetadataRecord, PartitionChangeRecord,
-    PartitionRecord,
+    BrokerChange, BrokerRegistration, ControlRecord, ControllerRegistration, Endpoint,
+    FeatureRange, MetadataRecord, PartitionChangeRecord, PartitionRecord,
 };
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
 use crate::kafka::wire::batch::BatchBuilder;
@@ -37,14 +37,22 @@ impl Writer {
     fn body_of(&mut self, record: &MetadataRecord, version: i16) -> u32 {
         match record {
             MetadataRecord::RegisterBroker(record) => self.registration(record, version),
-            MetadataRecord::UnregisterBroker { broker, broker_epoch } => self.epoch_of(1, *broker, *broker_epoch),
+            MetadataRecord::UnregisterBroker {
+                broker,
+                broker_epoch,
+            } => self.epoch_of(1, *broker, *broker_epoch),
             MetadataRecord::Topic { name, id } => {
                 self.text(Some(name.as_str()));
                 self.uuid(id.0);
                 2
             }
             MetadataRecord::Partition(record) => self.partition(record, version),
-            MetadataRecord::Config { resource_type, resource_name, name, value } => {
+            MetadataRecord::Config {
+                resource_type,
+                resource_name,
+                name,
+                value,
+            } => {
                 self.bytes.put_i8(*resource_type);
                 self.text(Some(resource_name));
                 self.text(Some(name));
@@ -52,8 +60,14 @@ impl Writer {
                 4
             }
             MetadataRecord::PartitionChange(record) => self.partition_change(record),
-            MetadataRecord::FenceBroker { broker, broker_epoch } => self.epoch_of(7, *broker, *broker_epoch),
-            MetadataRecord::UnfenceBroker { broker, broker_epoch } => self.epoch_of(8, *broker, *broker_epoch),
+            MetadataRecord::FenceBroker {
+                broker,
+                broker_epoch,
+            } => self.epoch_of(7, *broker, *broker_epoch),
+            MetadataRecord::UnfenceBroker {
+                broker,
+                broker_epoch,
+            } => self.epoch_of(8, *broker, *broker_epoch),
             MetadataRecord::RemoveTopic { id } => {
                 self.uuid(id.0);
                 9
@@ -103,7 +117,11 @@ impl Writer {
         if version >= 1 {
             self.bytes.put_u8(record.in_controlled_shutdown.into());
         }
-        self.tag(0, Some(&record.directories[..]).filter(|ids| !ids.is_empty()), Self::uuids);
+        self.tag(
+            0,
+            Some(&record.directories[..]).filter(|ids| !ids.is_empty()),
+            Self::uuids,
+        );
         self.tag(1, record.cordoned.as_deref(), Self::uuids);
         0
     }
@@ -118,9 +136,21 @@ impl Writer {
     }
 
     fn broker_change(&mut self, record: &BrokerChange) -> u32 {
-        self.tag(0, Some(record.fenced).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
-        self.tag(1, Some(record.in_controlled_shutdown).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
-        self.tag(2, Some(&record.directories[..]).filter(|ids| !ids.is_empty()), Self::uuids);
+        self.tag(
+            0,
+            Some(record.fenced).filter(|value| *value != 0),
+            |out, value| out.bytes.put_i8(value),
+        );
+        self.tag(
+            1,
+            Some(record.in_controlled_shutdown).filter(|value| *value != 0),
+            |out, value| out.bytes.put_i8(value),
+        );
+        self.tag(
+            2,
+            Some(&record.directories[..]).filter(|ids| !ids.is_empty()),
+            Self::uuids,
+        );
         self.tag(3, record.cordoned.as_deref(), Self::uuids);
         self.epoch_of(17, record.broker, record.broker_epoch)
     }
@@ -128,7 +158,12 @@ impl Writer {
     fn partition(&mut self, record: &PartitionRecord, version: i16) -> u32 {
         self.bytes.put_i32(record.partition.0);
         self.uuid(record.topic.0);
-        for brokers in [&record.replicas, &record.isr, &record.removing, &record.adding] {
+        for brokers in [
+            &record.replicas,
+            &record.isr,
+            &record.removing,
+            &record.adding,
+        ] {
             self.brokers(brokers);
         }
         self.bytes.put_i32(record.leader.0);
@@ -137,7 +172,11 @@ impl Writer {
         if version >= 1 {
             self.uuids(&record.directories);
         }
-        self.tag(0, Some(record.recovery).filter(|value| *value != 0), |out, value| out.bytes.put_i8(value));
+        self.tag(
+            0,
+            Some(record.recovery).filter(|value| *value != 0),
+            |out, value| out.bytes.put_i8(value),
+        );
         self.tag(1, record.elr.as_deref(), Self::brokers);
         self.tag(2, record.last_known_elr.as_deref(), Self::brokers);
         3
@@ -232,8 +271,12 @@ impl Writer {
 /// Key and value of a control record.
 pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     let (kind, mut value) = match record {
-        ControlRecord::LeaderChange { leader } => (2_i16, [&[0, 0][..], &leader.0.to_be_bytes()].concat()),
-        ControlRecord::SnapshotHeader { last_contained_timestamp_ms: at } => (3, [&[0, 0][..], &at.to_be_bytes()].concat()),
+        ControlRecord::LeaderChange { leader } => {
+            (2_i16, [&[0, 0][..], &leader.0.to_be_bytes()].concat())
+        }
+        ControlRecord::SnapshotHeader {
+            last_contained_timestamp_ms: at,
+        } => (3, [&[0, 0][..], &at.to_be_bytes()].concat()),
         ControlRecord::SnapshotFooter => (4, vec![0, 0]),
         ControlRecord::KRaftVersion { level } => (5, [&[0, 0][..], &level.to_be_bytes()].concat()),
         ControlRecord::Voters => (6, vec![0, 0, 1]),
@@ -244,7 +287,10 @@ pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
 }
 
 pub(crate) fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
-    let records: Vec<_> = records.iter().map(|record| (None, value_of(record, newest(record)))).collect();
+    let records: Vec<_> = records
+        .iter()
+        .map(|record| (None, value_of(record, newest(record))))
+        .collect();
     batch_of(base_offset, epoch, false, &records)
 }
 
@@ -256,9 +302,19 @@ pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord
 pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// A producer's batch, with the header fields that only a controller sets.
-fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
+fn batch_of(
+    base_offset: i64,
+    epoch: i32,
+    is_control: bool,
+    records: &[(Option<Vec<u8>>, Vec<u8>)],
+) -> Bytes {
     let mut builder = BatchBuilder::new(usize::MAX, 0);
-    assert!(records.iter().all(|(key, value)| builder.try_append(TIMESTAMP_MS, key.as_deref(), Some(value), Headers::default())));
+    assert!(records.iter().all(|(key, value)| builder.try_append(
+        TIMESTAMP_MS,
+        key.as_deref(),
+        Some(value),
+        Headers::default()
+    )));
     let mut batch = builder.finish(None).to_vec();
     batch[..8].copy_from_slice(&base_offset.to_be_bytes());
     batch[12..16].copy_from_slice(&epoch.to_be_bytes());
@@ -287,7 +343,10 @@ pub(crate) fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
 }
 
 pub(crate) fn topic(name: &str, number: u128) -> MetadataRecord {
-    MetadataRecord::Topic { name: name.into(), id: topic_id(number) }
+    MetadataRecord::Topic {
+        name: name.into(),
+        id: topic_id(number),
+    }
 }
 
 /// A partition on brokers 1 to 3, led by broker 1.
@@ -312,7 +371,10 @@ pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord 
 /// A record that changes a partition's leader.
 pub(crate) fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
     let none = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
-    MetadataRecord::PartitionChange(PartitionChangeRecord { leader: Some(BrokerId(leader)), ..none })
+    MetadataRecord::PartitionChange(PartitionChangeRecord {
+        leader: Some(BrokerId(leader)),
+        ..none
+    })
 }
 
 /// A broker's registration, fenced.
@@ -322,8 +384,17 @@ pub(crate) fn registration(broker: i32, broker_epoch: i64) -> BrokerRegistration
         is_migrating: false,
         incarnation: Uuid::from_u128(broker_epoch.unsigned_abs().into()),
         broker_epoch,
-        endpoints: vec![Endpoint { name: "CLIENT".to_owned(), host: "broker".to_owned(), port: 9_092, security_protocol: 0 }],
-        features: vec![FeatureRange { name: "metadata.version".to_owned(), min: 1, max: 27 }],
+        endpoints: vec![Endpoint {
+            name: "CLIENT".to_owned(),
+            host: "broker".to_owned(),
+            port: 9_092,
+            security_protocol: 0,
+        }],
+        features: vec![FeatureRange {
+            name: "metadata.version".to_owned(),
+            min: 1,
+            max: 27,
+        }],
         rack: None,
         is_fenced: true,
         in_controlled_shutdown: false,

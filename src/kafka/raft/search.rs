@@ -1,4 +1,5 @@
-//! Finds the active controller. Each controller is queried independently, so that an unresponsive one does not delay the search.
+//! Finds the active controller. Each controller is queried independently, so that an unresponsive
+//! one does not delay the search.
 //!
 //! Only the active controller responds without an error. `machine` decides which response counts.
 
@@ -35,7 +36,12 @@ pub(super) enum Repeat {
 }
 
 impl LeaderSearch {
-    pub(super) fn start(controllers: &[HostPort], repeat: Repeat, admin: &Arc<Admin>, clock: &Clock) -> Self {
+    pub(super) fn start(
+        controllers: &[HostPort],
+        repeat: Repeat,
+        admin: &Arc<Admin>,
+        clock: &Clock,
+    ) -> Self {
         let (tx, results) = mpsc::channel(controllers.len().max(1));
         let mut tasks = JoinSet::new();
         for (index, address) in controllers.iter().cloned().enumerate() {
@@ -44,12 +50,20 @@ impl LeaderSearch {
             let clock = clock.clone();
             tasks.spawn(async move {
                 let began = clock.now();
-                while tx.send((index, admin.quorum_of(&address).await)).await.is_ok() && repeat == Repeat::UntilDropped {
+                while tx
+                    .send((index, admin.quorum_of(&address).await))
+                    .await
+                    .is_ok()
+                    && repeat == Repeat::UntilDropped
+                {
                     tokio::time::sleep(pause_after(clock.now().since(began))).await;
                 }
             });
         }
-        Self { results, _tasks: tasks }
+        Self {
+            results,
+            _tasks: tasks,
+        }
     }
 
     /// The next response, or `None` when there are no more.
@@ -59,7 +73,11 @@ impl LeaderSearch {
 }
 
 fn pause_after(searched_for: Duration) -> Duration {
-    if searched_for < LONG_SEARCH { PAUSE } else { LONG_PAUSE }
+    if searched_for < LONG_SEARCH {
+        PAUSE
+    } else {
+        LONG_PAUSE
+    }
 }
 
 #[cfg(test)]
@@ -69,7 +87,10 @@ mod tests {
     #[test]
     fn pauses_are_short_during_an_election_and_longer_after() {
         for (seconds, ms) in [(0, 50), (29, 50), (30, 500), (3_600, 500)] {
-            assert_eq!(pause_after(Duration::from_secs(seconds)), Duration::from_millis(ms));
+            assert_eq!(
+                pause_after(Duration::from_secs(seconds)),
+                Duration::from_millis(ms)
+            );
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads a metadata snapshot (header, records, footer) from fetched chunks.
 //!
-//! A chunk can end anywhere. Each batch is replayed as soon as it is complete, so at most one is buffered.
+//! A chunk can end anywhere. Each batch is replayed as soon as it is complete, so at most one is
+//! buffered.
 
 use bytes::{Bytes, BytesMut};
 
@@ -37,13 +38,28 @@ pub(super) struct SnapshotReader {
 impl SnapshotReader {
     /// Starts reading the snapshot that ends at this point.
     pub(super) fn new(at: OffsetAndEpoch) -> Self {
-        Self { at, position: 0, rest: BytesMut::new(), image: Image::default(), skipped: Skipped::default(), has_footer: false }
+        Self {
+            at,
+            position: 0,
+            rest: BytesMut::new(),
+            image: Image::default(),
+            skipped: Skipped::default(),
+            has_footer: false,
+        }
     }
 
     /// Adds a chunk and returns whether it was the last.
-    pub(super) fn push(&mut self, position: i64, size: i64, chunk: &Bytes) -> Result<bool, SnapshotError> {
+    pub(super) fn push(
+        &mut self,
+        position: i64,
+        size: i64,
+        chunk: &Bytes,
+    ) -> Result<bool, SnapshotError> {
         if position != self.position {
-            return Err(SnapshotError::Position { requested: self.position, reported: position });
+            return Err(SnapshotError::Position {
+                requested: self.position,
+                reported: position,
+            });
         }
         if chunk.is_empty() {
             return Err(SnapshotError::Empty { position, size });
@@ -68,7 +84,9 @@ impl SnapshotReader {
     fn replay(&mut self, entry: &LogEntry) -> Result<(), SnapshotError> {
         match entry {
             LogEntry::Control(ControlRecord::SnapshotFooter) => self.has_footer = true,
-            LogEntry::Metadata(MetadataRecord::Other { api_key }) => *self.skipped.by_kind.entry(*api_key).or_default() += 1,
+            LogEntry::Metadata(MetadataRecord::Other { api_key }) => {
+                *self.skipped.by_kind.entry(*api_key).or_default() += 1
+            }
             _ => {}
         }
         match apply_entry(&mut self.image, entry) {

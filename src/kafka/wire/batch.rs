@@ -1,7 +1,7 @@
 //! Builds record batches in format v2 (KIP-98), and restamps or decompresses closed ones.
 //!
-//! The builder appends to one buffer, and fills in the header on closing. It keeps no list of records, and knows the
-//! batch size (an estimate, if compressed) at every append.
+//! The builder appends to one buffer, and fills in the header on closing. It keeps no list of
+//! records, and knows the batch size (an estimate, if compressed) at every append.
 
 use bytes::{Bytes, BytesMut};
 
@@ -12,10 +12,12 @@ use crate::kafka::wire::headers::Headers;
 /// Bytes before the first record.
 pub(crate) const HEADER_BYTES: usize = 61;
 
-/// The Java client's upper bound on a record's framing: length, timestamp and offset deltas, attributes.
+/// The Java client's upper bound on a record's framing: length, timestamp and offset deltas,
+/// attributes.
 const RECORD_OVERHEAD_BYTES_MAX: usize = 21;
 
-/// Room for all varints before a record's value: the framing, and the lengths of the key and the value.
+/// Room for all varints before a record's value: the framing, and the lengths of the key and the
+/// value.
 const VARINTS_BYTES_MAX: usize = 32;
 
 /// Byte offsets of the header fields.
@@ -55,7 +57,9 @@ impl Stamp {
 /// Replaces the stamp of a closed batch.
 pub(crate) fn restamped(batch: Bytes, stamp: Stamp) -> Bytes {
     // Copy the bytes if an earlier send still holds them.
-    let mut buffer = batch.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
+    let mut buffer = batch
+        .try_into_mut()
+        .unwrap_or_else(|shared| BytesMut::from(&shared[..]));
     stamp.write(&mut buffer);
     write_crc(&mut buffer);
     buffer.freeze()
@@ -66,18 +70,30 @@ fn write_crc(batch: &mut [u8]) {
     batch[at::CRC..][..4].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// An upper bound on the size of a batch with only this record. It is compared with `buffer.memory` and `max.request.size`.
+/// An upper bound on the size of a batch with only this record. It is compared with `buffer.memory`
+/// and `max.request.size`.
 #[inline]
-pub(crate) fn single_record_bytes_max(key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> usize {
+pub(crate) fn single_record_bytes_max(
+    key: Option<&[u8]>,
+    value: Option<&[u8]>,
+    headers: Headers<'_>,
+) -> usize {
     let value = value.unwrap_or_default();
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
-    HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + headers.encoded().len()
+    HEADER_BYTES
+        + RECORD_OVERHEAD_BYTES_MAX
+        + key_bytes
+        + varint_bytes(value.len())
+        + value.len()
+        + headers.encoded().len()
 }
 
 /// The same for a record that has only a value.
 #[inline]
 pub(crate) fn value_record_bytes_max(value_bytes: usize) -> usize {
-    single_record_bytes_max(None, None, Headers::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
+    single_record_bytes_max(None, None, Headers::default()) - varint_bytes(0)
+        + varint_bytes(value_bytes)
+        + value_bytes
 }
 
 /// How a batch is compressed when it closes.
@@ -90,14 +106,16 @@ pub struct Packing {
 }
 
 impl Packing {
-    /// Estimates the compressed size of a batch of `plain_bytes`, header included, with the Java client's margin.
+    /// Estimates the compressed size of a batch of `plain_bytes`, header included, with the Java
+    /// client's margin.
     fn estimate(self, plain_bytes: usize) -> usize {
         const MARGIN: f32 = 1.05;
         HEADER_BYTES + ((plain_bytes - HEADER_BYTES) as f32 * self.expected_ratio * MARGIN) as usize
     }
 }
 
-/// The part of a large batch that is compressed already. Compressing each block when it is full keeps the records in the CPU's cache.
+/// The part of a large batch that is compressed already. Compressing each block when it is full
+/// keeps the records in the CPU's cache.
 #[derive(Debug)]
 struct Blocks {
     codec: BlockCodec,
@@ -133,16 +151,28 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch that accepts records up to `limit_bytes` in total, and always at least one. The initial buffer holds
-    /// `expected_bytes`.
+    /// An empty batch that accepts records up to `limit_bytes` in total, and always at least one.
+    /// The initial buffer holds `expected_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize, expected_bytes: usize) -> Self {
         let capacity = (expected_bytes + expected_bytes / 8)
             .max(FIRST_BUFFER_BYTES_MIN)
-            .min(limit_bytes.max(HEADER_BYTES).saturating_add(VARINTS_BYTES_MAX));
+            .min(
+                limit_bytes
+                    .max(HEADER_BYTES)
+                    .saturating_add(VARINTS_BYTES_MAX),
+            );
         let mut buffer = Vec::with_capacity(capacity);
         buffer.resize(HEADER_BYTES, 0);
-        Self { buffer, packing: None, blocks: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
+        Self {
+            buffer,
+            packing: None,
+            blocks: None,
+            limit_bytes,
+            count: 0,
+            base_timestamp_ms: 0,
+            max_timestamp_ms: 0,
+        }
     }
 
     /// Enables compression. From now on, the batch size is an estimate.
@@ -150,14 +180,23 @@ impl BatchBuilder {
         self.packing = Some(packing);
     }
 
-    /// Like [`Self::pack_with`], for an empty batch that is expected to get this many bytes before compression.
+    /// Like [`Self::pack_with`], for an empty batch that is expected to get this many bytes before
+    /// compression.
     pub(crate) fn pack_expecting(&mut self, packing: Packing, expected_bytes: usize) {
         self.pack_with(packing);
         let mut plain_bytes = expected_bytes;
-        if let Some(codec) = packing.codec.in_blocks().filter(|codec| expected_bytes > codec.block_bytes()) {
+        if let Some(codec) = packing
+            .codec
+            .in_blocks()
+            .filter(|codec| expected_bytes > codec.block_bytes())
+        {
             let mut output = std::mem::replace(&mut self.buffer, vec![0; HEADER_BYTES]);
             codec.begin(&mut output);
-            self.blocks = Some(Box::new(Blocks { codec, output, plain_bytes: 0 }));
+            self.blocks = Some(Box::new(Blocks {
+                codec,
+                output,
+                plain_bytes: 0,
+            }));
             plain_bytes = codec.block_bytes();
         }
         self.buffer.reserve_exact(plain_bytes + plain_bytes / 8);
@@ -172,7 +211,9 @@ impl BatchBuilder {
     #[must_use]
     #[inline]
     pub fn bytes(&self) -> usize {
-        self.packing.map_or(self.buffer.len(), |packing| packing.estimate(self.plain_bytes()))
+        self.packing.map_or(self.buffer.len(), |packing| {
+            packing.estimate(self.plain_bytes())
+        })
     }
 
     /// Bytes written so far, header included, before compression.
@@ -198,9 +239,16 @@ impl BatchBuilder {
         self.limit_bytes = 0;
     }
 
-    /// Appends a record unless it would exceed the limit, and returns whether it did. The first record always fits.
+    /// Appends a record unless it would exceed the limit, and returns whether it did. The first
+    /// record always fits.
     #[inline(always)]
-    pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: Headers<'_>) -> bool {
+    pub fn try_append(
+        &mut self,
+        timestamp_ms: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: Headers<'_>,
+    ) -> bool {
         let is_tombstone = value.is_none();
         let value = value.unwrap_or_default();
         let headers = headers.encoded();
@@ -224,14 +272,37 @@ impl BatchBuilder {
         let length = (body_bytes as u64) << 1;
         // The record's attributes are unused.
         let attributes = 0;
-        let value_length = if is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 };
+        let value_length = if is_tombstone {
+            zigzag(-1)
+        } else {
+            (value.len() as u64) << 1
+        };
         match key {
             Some(key) => {
-                push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, (key.len() as u64) << 1]);
+                push_varints(
+                    &mut self.buffer,
+                    [
+                        length,
+                        attributes,
+                        timestamp_delta,
+                        offset_delta,
+                        (key.len() as u64) << 1,
+                    ],
+                );
                 self.buffer.extend_from_slice(key);
                 push_varints(&mut self.buffer, [value_length]);
             }
-            None => push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, zigzag(-1), value_length]),
+            None => push_varints(
+                &mut self.buffer,
+                [
+                    length,
+                    attributes,
+                    timestamp_delta,
+                    offset_delta,
+                    zigzag(-1),
+                    value_length,
+                ],
+            ),
         }
         self.buffer.extend_from_slice(value);
         match headers {
@@ -246,10 +317,19 @@ impl BatchBuilder {
         true
     }
 
-    /// Closes the batch: header, counts, CRC. Without a stamp (idempotence off) its fields are -1, as the Java client writes them.
+    /// Closes the batch: header, counts, CRC. Without a stamp (idempotence off) its fields are -1,
+    /// as the Java client writes them.
     #[must_use]
     pub fn finish(self, stamp: Option<Stamp>) -> Bytes {
-        let Self { mut buffer, packing, blocks, count, base_timestamp_ms, max_timestamp_ms, .. } = self;
+        let Self {
+            mut buffer,
+            packing,
+            blocks,
+            count,
+            base_timestamp_ms,
+            max_timestamp_ms,
+            ..
+        } = self;
         if let Some(packing) = packing {
             buffer = compressed(&buffer, packing, blocks.map(|blocks| *blocks));
         }
@@ -281,7 +361,9 @@ pub(super) fn decompressed(batch: Bytes) -> Option<Bytes> {
     if codec_id == 0 {
         return Some(batch);
     }
-    let records = super::compression::decompress(codec_id, batch.get(HEADER_BYTES..)?, i32::MAX as usize).ok()?;
+    let records =
+        super::compression::decompress(codec_id, batch.get(HEADER_BYTES..)?, i32::MAX as usize)
+            .ok()?;
     let mut plain = BytesMut::from(&batch[..HEADER_BYTES]);
     plain.extend_from_slice(&records);
     plain[at::ATTRIBUTES + 1] &= !CODEC_BITS;
@@ -316,7 +398,8 @@ fn varint_bytes(length: usize) -> usize {
     varint_u64_bytes((length as u64) << 1)
 }
 
-/// Comparisons are faster than counting bits, because their outcome rarely changes from one record to the next.
+/// Comparisons are faster than counting bits, because their outcome rarely changes from one record
+/// to the next.
 #[inline]
 fn varint_u64_bytes(value: u64) -> usize {
     match value {
@@ -356,14 +439,21 @@ mod tests {
 
     fn batch_of(records: &[Written], limit_bytes: usize) -> (Bytes, usize) {
         let mut builder = BatchBuilder::new(limit_bytes, 0);
-        let taken =
-            records.iter().take_while(|(at, key, value)| builder.try_append(*at, key.as_deref(), Some(value), Headers::default())).count();
+        let taken = records
+            .iter()
+            .take_while(|(at, key, value)| {
+                builder.try_append(*at, key.as_deref(), Some(value), Headers::default())
+            })
+            .count();
         (builder.finish(None), taken)
     }
 
     #[test]
     fn the_size_of_a_varint_is_that_of_its_encoding() {
-        for value in (0..64).flat_map(|bits| [(1 << bits) - 1, 1 << bits]).chain([u64::MAX]) {
+        for value in (0..64)
+            .flat_map(|bits| [(1 << bits) - 1, 1 << bits])
+            .chain([u64::MAX])
+        {
             let mut encoded = Vec::new();
             push_varints(&mut encoded, [value]);
             assert_eq!(varint_u64_bytes(value), encoded.len(), "{value}");
@@ -372,19 +462,36 @@ mod tests {
 
     #[test]
     fn a_stamp_is_written_and_replaced_and_the_crc_follows() {
-        let stamp = |id, epoch, base_sequence| Stamp { producer: ProducerIdAndEpoch { id, epoch }, base_sequence };
+        let stamp = |id, epoch, base_sequence| Stamp {
+            producer: ProducerIdAndEpoch { id, epoch },
+            base_sequence,
+        };
         let mut builder = BatchBuilder::new(usize::MAX, 0);
         assert!(
-            builder.try_append(5, None, Some(b"one"), Headers::default()) && builder.try_append(6, None, Some(b"two"), Headers::default())
+            builder.try_append(5, None, Some(b"one"), Headers::default())
+                && builder.try_append(6, None, Some(b"two"), Headers::default())
         );
         let first = builder.finish(Some(stamp(7_000, 0, 40)));
         let kept = first.clone();
         let second = restamped(first, stamp(7_000, 1, 0));
         // The codec checks the CRC.
         for (mut bytes, epoch, sequences) in [(kept, 0, [40, 41]), (second, 1, [0, 1])] {
-            let records = RecordBatchDecoder::decode_all(&mut bytes).unwrap().remove(0).records;
-            assert_eq!(records.iter().map(|record| record.sequence).collect::<Vec<_>>(), sequences);
-            assert!(records.iter().all(|record| (record.producer_id, record.producer_epoch) == (7_000, epoch)));
+            let records = RecordBatchDecoder::decode_all(&mut bytes)
+                .unwrap()
+                .remove(0)
+                .records;
+            assert_eq!(
+                records
+                    .iter()
+                    .map(|record| record.sequence)
+                    .collect::<Vec<_>>(),
+                sequences
+            );
+            assert!(
+                records
+                    .iter()
+                    .all(|record| (record.producer_id, record.producer_epoch) == (7_000, epoch))
+            );
         }
     }
 
@@ -392,10 +499,16 @@ mod tests {
     fn a_batch_that_will_be_compressed_is_full_by_estimate() {
         let records = |expected_ratio: f32| {
             let mut builder = BatchBuilder::new(1_061, 0);
-            builder.pack_with(Packing { codec: Codec::Snappy, expected_ratio });
-            (0..1_000).take_while(|_| builder.try_append(0, None, Some(&[7; 93]), Headers::default())).count()
+            builder.pack_with(Packing {
+                codec: Codec::Snappy,
+                expected_ratio,
+            });
+            (0..1_000)
+                .take_while(|_| builder.try_append(0, None, Some(&[7; 93]), Headers::default()))
+                .count()
         };
-        // Each record takes 102 bytes, plus a 5% margin. The record being appended counts uncompressed.
+        // Each record takes 102 bytes, plus a 5% margin. The record being appended counts
+        // uncompressed.
         assert_eq!((records(1.0), records(0.5), records(0.1)), (9, 17, 84));
     }
 
@@ -404,13 +517,37 @@ mod tests {
         for codec in [Codec::Snappy, Codec::Lz4] {
             let [early, late] = [1_000_000, 0].map(|expected_bytes| {
                 let mut builder = BatchBuilder::new(400_000, expected_bytes);
-                builder.pack_expecting(Packing { codec, expected_ratio: 0.5 }, expected_bytes);
-                let value = |index: usize| index.to_string().repeat(if index == 7 { 200_000 } else { 300 });
-                let count =
-                    (0..).take_while(|index| builder.try_append(0, None, Some(value(*index).as_bytes()), Headers::default())).count();
-                (builder.buffer.len(), (count, builder.plain_bytes(), builder.finish(None)))
+                builder.pack_expecting(
+                    Packing {
+                        codec,
+                        expected_ratio: 0.5,
+                    },
+                    expected_bytes,
+                );
+                let value = |index: usize| {
+                    index
+                        .to_string()
+                        .repeat(if index == 7 { 200_000 } else { 300 })
+                };
+                let count = (0..)
+                    .take_while(|index| {
+                        builder.try_append(
+                            0,
+                            None,
+                            Some(value(*index).as_bytes()),
+                            Headers::default(),
+                        )
+                    })
+                    .count();
+                (
+                    builder.buffer.len(),
+                    (count, builder.plain_bytes(), builder.finish(None)),
+                )
             });
-            assert!(early.0 < HEADER_BYTES + 65_536 && late.0 > 700_000, "{codec:?}");
+            assert!(
+                early.0 < HEADER_BYTES + 65_536 && late.0 > 700_000,
+                "{codec:?}"
+            );
             assert!(early.1 == late.1, "{codec:?}");
         }
     }
@@ -419,7 +556,11 @@ mod tests {
         #[test]
         fn written_records_are_read_back(
             records in prop::collection::vec(
-                (0_i64..2_000_000_000_000, prop::option::of(prop::collection::vec(any::<u8>(), 0..40)), prop::collection::vec(any::<u8>(), 0..300)),
+                (
+                    0_i64..2_000_000_000_000,
+                    prop::option::of(prop::collection::vec(any::<u8>(), 0..40)),
+                    prop::collection::vec(any::<u8>(), 0..300)
+                ),
                 1..40,
             )
         ) {
@@ -428,8 +569,16 @@ mod tests {
             let mut bytes = bytes;
             let sets = RecordBatchDecoder::decode_all(&mut bytes).unwrap();
             prop_assert_eq!(sets.len(), 1, "one batch");
-            let read: Vec<Written> = sets[0].records.iter()
-                .map(|record| (record.timestamp, record.key.as_ref().map(|key| key.to_vec()), record.value.as_ref().unwrap().to_vec()))
+            let read: Vec<Written> = sets[0]
+                .records
+                .iter()
+                .map(|record| {
+                    (
+                        record.timestamp,
+                        record.key.as_ref().map(|key| key.to_vec()),
+                        record.value.as_ref().unwrap().to_vec(),
+                    )
+                })
                 .collect();
             prop_assert_eq!(read, records);
             for (offset, record) in sets[0].records.iter().enumerate() {
@@ -443,7 +592,10 @@ mod tests {
             let codecs = [Codec::Gzip { level: 6 }, Codec::Snappy];
             for codec in codecs {
                 let mut builder = BatchBuilder::new(usize::MAX, 0);
-                builder.pack_with(Packing { codec, expected_ratio: 1.0 });
+                builder.pack_with(Packing {
+                    codec,
+                    expected_ratio: 1.0,
+                });
                 for word in &words {
                     assert!(builder.try_append(5, None, Some(word.as_bytes()), Headers::default()));
                 }
@@ -451,20 +603,31 @@ mod tests {
                 prop_assert!(builder.bytes() >= plain_bytes);
                 let mut bytes = builder.finish(None);
                 let sets = RecordBatchDecoder::decode_all(&mut bytes).unwrap();
-                let read: Vec<String> =
-                    sets[0].records.iter().map(|record| String::from_utf8(record.value.clone().unwrap().to_vec()).unwrap()).collect();
+                let read: Vec<String> = sets[0]
+                    .records
+                    .iter()
+                    .map(|record| {
+                        String::from_utf8(record.value.clone().unwrap().to_vec()).unwrap()
+                    })
+                    .collect();
                 prop_assert_eq!(&read, &words);
             }
         }
 
         #[test]
-        fn a_batch_keeps_its_limit_but_takes_the_first_record(sizes in prop::collection::vec(0_usize..400, 1..40), limit_bytes in 0_usize..2_000) {
-            let records: Vec<Written> = sizes.iter().map(|size| (0, None, vec![7; *size])).collect();
+        fn a_batch_keeps_its_limit_but_takes_the_first_record(
+            sizes in prop::collection::vec(0_usize..400, 1..40), limit_bytes in 0_usize..2_000
+        ) {
+            let records: Vec<Written> =
+                sizes.iter().map(|size| (0, None, vec![7; *size])).collect();
             let (bytes, taken) = batch_of(&records, limit_bytes);
             prop_assert!(taken >= 1);
             prop_assert!(taken == 1 || bytes.len() <= limit_bytes);
             let (alone, _) = batch_of(&records[..1], usize::MAX);
-            prop_assert!(alone.len() <= single_record_bytes_max(None, Some(&records[0].2), Headers::default()));
+            prop_assert!(
+                alone.len()
+                    <= single_record_bytes_max(None, Some(&records[0].2), Headers::default())
+            );
         }
     }
 }

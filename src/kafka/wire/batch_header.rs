@@ -27,21 +27,29 @@ pub(crate) struct BatchHeader {
     /// The producer ID, if the batch is part of a transaction or ends one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) txn_producer_id: Option<i64>,
-    /// A checksum of the records of an idempotent batch in a Produce request, whose fingerprint covers only their sequence numbers.
+    /// A checksum of the records of an idempotent batch in a Produce request, whose fingerprint
+    /// covers only their sequence numbers.
     pub(crate) records_crc: u32,
 }
 
-/// Identifies a batch by fields that a broker never changes. The checksum is not among them: brokers correct the maximum timestamp.
+/// Identifies a batch by fields that a broker never changes. The checksum is not among them:
+/// brokers correct the maximum timestamp.
 pub(super) fn fingerprint(header: &[u8]) -> u64 {
     let is_idempotent = i64_at(header, at::PRODUCER_ID) >= 0;
-    let identity = if is_idempotent { at::PRODUCER_ID..at::RECORD_COUNT } else { at::BASE_TIMESTAMP..at::MAX_TIMESTAMP };
+    let identity = if is_idempotent {
+        at::PRODUCER_ID..at::RECORD_COUNT
+    } else {
+        at::BASE_TIMESTAMP..at::MAX_TIMESTAMP
+    };
     FxBuildHasher.hash_one((&header[identity], &header[at::RECORD_COUNT..HEADER_BYTES]))
 }
 
 /// The complete batches at the start of `log`.
 pub(crate) fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
     std::iter::from_fn(move || {
-        let header = log.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == MAGIC)?;
+        let header = log
+            .get(..HEADER_BYTES)
+            .filter(|header| header[MAGIC_AT] == MAGIC)?;
         let bytes = PREFIX_BYTES + usize::try_from(i32_at(header, at::LENGTH)).ok()?;
         log = log.get(bytes..).filter(|_| bytes >= HEADER_BYTES)?;
         let is_control = i16_at(header, at::ATTRIBUTES) & CONTROL_BIT != 0;
@@ -49,10 +57,15 @@ pub(crate) fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader>
         Some(BatchHeader {
             bytes,
             next_offset: i64_at(header, 0).saturating_add(i64::from(last_delta) + 1),
-            records: if is_control { 0 } else { u32::try_from(i32_at(header, at::RECORD_COUNT)).ok()? },
+            records: if is_control {
+                0
+            } else {
+                u32::try_from(i32_at(header, at::RECORD_COUNT)).ok()?
+            },
             timestamp_ms: i64_at(header, at::BASE_TIMESTAMP),
             fingerprint: fingerprint(header),
-            txn_producer_id: (i16_at(header, at::ATTRIBUTES) & TRANSACTIONAL_BIT != 0).then(|| i64_at(header, at::PRODUCER_ID)),
+            txn_producer_id: (i16_at(header, at::ATTRIBUTES) & TRANSACTIONAL_BIT != 0)
+                .then(|| i64_at(header, at::PRODUCER_ID)),
             records_crc: 0,
         })
     })
@@ -62,7 +75,14 @@ pub(crate) fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader>
 pub(crate) fn produced_batch(records: &[u8]) -> Option<BatchHeader> {
     let header = batch_headers(records).next()?;
     let is_idempotent = i64_at(records, at::PRODUCER_ID) >= 0;
-    Some(BatchHeader { records_crc: if is_idempotent { crc32c::crc32c(&records[HEADER_BYTES..header.bytes]) } else { 0 }, ..header })
+    Some(BatchHeader {
+        records_crc: if is_idempotent {
+            crc32c::crc32c(&records[HEADER_BYTES..header.bytes])
+        } else {
+            0
+        },
+        ..header
+    })
 }
 
 pub(super) fn i16_at(bytes: &[u8], at: usize) -> i16 {

@@ -1,4 +1,5 @@
-//! The layouts of responses about the cluster's features, ACLs, quotas and log directories; see `layouts`.
+//! The layouts of responses about the cluster's features, ACLs, quotas and log directories; see
+//! `layouts`.
 
 use crate::kafka::wire::layouts::NAMED_RESULTS;
 use crate::kafka::wire::validate::FieldKind::{Array, Fixed, Struct, Text};
@@ -11,7 +12,10 @@ pub(super) const UPDATE_FEATURES: &[Field] = &[
 ];
 
 /// Throttle time ms, and an error code and message for each ACL.
-pub(super) const CREATE_ACLS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Fixed(2)), since(0, Text)])))];
+pub(super) const CREATE_ACLS: &[Field] = &[
+    since(0, Fixed(4)),
+    since(0, Array(&Struct(&[since(0, Fixed(2)), since(0, Text)]))),
+];
 
 const DELETED_ACLS: &[Field] = &[
     since(0, Fixed(2)), // error code
@@ -30,7 +34,8 @@ const FILTER_RESULTS: &[Field] = &[
     since(0, Array(&Struct(DELETED_ACLS))),
 ];
 
-pub(super) const DELETE_ACLS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(FILTER_RESULTS)))];
+pub(super) const DELETE_ACLS: &[Field] =
+    &[since(0, Fixed(4)), since(0, Array(&Struct(FILTER_RESULTS)))];
 
 const DESCRIBED_ACLS: &[Field] = &[
     since(0, Text),     // principal
@@ -52,7 +57,10 @@ pub(super) const DESCRIBE_ACLS: &[Field] = &[
 ];
 
 /// A name, and for each partition its index, size, lag and whether it is a future replica.
-const STORED_TOPICS: &[Field] = &[since(0, Text), since(0, Array(&Struct(&[since(0, Fixed(21))])))];
+const STORED_TOPICS: &[Field] = &[
+    since(0, Text),
+    since(0, Array(&Struct(&[since(0, Fixed(21))]))),
+];
 
 const LOG_DIRS: &[Field] = &[
     since(0, Fixed(2)), // error code
@@ -72,8 +80,13 @@ pub(super) const DESCRIBE_LOG_DIRS: &[Field] = &[
 const QUOTA_ENTITY: Field = since(0, Array(&Struct(&[since(0, Text), since(0, Text)])));
 
 /// Throttle time ms, and an error code, a message and the entity for each change.
-pub(super) const ALTER_CLIENT_QUOTAS: &[Field] =
-    &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Fixed(2)), since(0, Text), QUOTA_ENTITY])))];
+pub(super) const ALTER_CLIENT_QUOTAS: &[Field] = &[
+    since(0, Fixed(4)),
+    since(
+        0,
+        Array(&Struct(&[since(0, Fixed(2)), since(0, Text), QUOTA_ENTITY])),
+    ),
+];
 
 /// The key and value of each quota.
 const QUOTA_VALUES: Field = since(0, Array(&Struct(&[since(0, Text), since(0, Fixed(8))])));

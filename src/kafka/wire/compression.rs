@@ -1,7 +1,7 @@
 //! gzip, snappy, lz4 and zstd compression, in the framings that brokers and the Java client read.
 //!
-//! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and `ZstdCompression`. zstd requires the cargo feature
-//! `zstd`.
+//! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and
+//! `ZstdCompression`. zstd requires the cargo feature `zstd`.
 
 mod blocks;
 #[cfg(feature = "zstd")]
@@ -78,18 +78,28 @@ pub(crate) fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Res
         3 => blocks::unlz4(compressed, bytes_max),
         #[cfg(feature = "zstd")]
         4 => zstandard::decompress(compressed, bytes_max),
-        other => Err(io::Error::new(io::ErrorKind::Unsupported, format!("codec {other} is not built in"))),
+        other => Err(io::Error::new(
+            io::ErrorKind::Unsupported,
+            format!("codec {other} is not built in"),
+        )),
     }
 }
 
 fn too_long(bytes_max: usize) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("the decompressed size exceeds {bytes_max} bytes"))
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("the decompressed size exceeds {bytes_max} bytes"),
+    )
 }
 
 fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut plain = Vec::new();
     from.take(bytes_max as u64 + 1).read_to_end(&mut plain)?;
-    if plain.len() > bytes_max { Err(too_long(bytes_max)) } else { Ok(plain) }
+    if plain.len() > bytes_max {
+        Err(too_long(bytes_max))
+    } else {
+        Ok(plain)
+    }
 }
 
 #[cfg(test)]
@@ -110,7 +120,10 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(24))]
 
         #[test]
-        fn compression_round_trips(words in prop::collection::vec("[a-e]{0,9}", 0..8_000), noise in prop::collection::vec(any::<u8>(), 0..500)) {
+        fn compression_round_trips(
+            words in prop::collection::vec("[a-e]{0,9}", 0..8_000),
+            noise in prop::collection::vec(any::<u8>(), 0..500)
+        ) {
             let mut plain = words.concat().into_bytes();
             plain.extend(noise);
             for codec in codecs() {
@@ -123,12 +136,23 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_fail_or_stay_within_the_limit(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_fail_or_stay_within_the_limit(
+            bytes in prop::collection::vec(any::<u8>(), 0..200)
+        ) {
             let framed = [SNAPPY_HEADER, &bytes[..]].concat();
-            let block = [&LZ4_HEADER[..], &(bytes.len() as u32).to_le_bytes(), &bytes, &[0; 4]].concat();
+            let block = [
+                &LZ4_HEADER[..],
+                &(bytes.len() as u32).to_le_bytes(),
+                &bytes,
+                &[0; 4],
+            ]
+            .concat();
             for id in 0..8 {
                 for bytes in [&bytes, &framed, &block] {
-                    prop_assert!(decompress(id, bytes, 1_000).is_ok_and(|plain| plain.len() <= 1_000) || decompress(id, bytes, 1_000).is_err());
+                    prop_assert!(
+                        decompress(id, bytes, 1_000).is_ok_and(|plain| plain.len() <= 1_000)
+                            || decompress(id, bytes, 1_000).is_err()
+                    );
                 }
             }
         }
@@ -140,18 +164,31 @@ mod tests {
             let mut compressed = Vec::new();
             codec.compress(&vec![0; 1_000_000], &mut compressed);
             let error = decompress(codec.id(), &compressed, 999_999).unwrap_err();
-            assert_eq!(error.to_string(), "the decompressed size exceeds 999999 bytes", "{codec:?}");
+            assert_eq!(
+                error.to_string(),
+                "the decompressed size exceeds 999999 bytes",
+                "{codec:?}"
+            );
         }
     }
 
     #[test]
     fn random_blocks_round_trip_after_a_truncated_batch() {
-        let plain = Vec::from_iter((0..50_000_u32).flat_map(|index| crc32c::crc32c(&index.wrapping_pow(3).to_le_bytes()).to_le_bytes()));
+        let plain =
+            Vec::from_iter((0..50_000_u32).flat_map(|index| {
+                crc32c::crc32c(&index.wrapping_pow(3).to_le_bytes()).to_le_bytes()
+            }));
         for codec in codecs() {
             let mut compressed = Vec::new();
             codec.compress(&plain, &mut compressed);
-            assert!(decompress(codec.id(), &compressed[..100_000], plain.len()).is_err(), "{codec:?}");
-            assert!(decompress(codec.id(), &compressed, plain.len()).unwrap() == plain, "{codec:?}");
+            assert!(
+                decompress(codec.id(), &compressed[..100_000], plain.len()).is_err(),
+                "{codec:?}"
+            );
+            assert!(
+                decompress(codec.id(), &compressed, plain.len()).unwrap() == plain,
+                "{codec:?}"
+            );
         }
     }
 
@@ -161,14 +198,26 @@ mod tests {
         Codec::Snappy.compress(&vec![7; 40_000], &mut compressed);
         assert_eq!(compressed[..16], *SNAPPY_HEADER);
         let first = u32::from_be_bytes(compressed[16..20].try_into().unwrap()) as usize;
-        assert_eq!(snap::raw::decompress_len(&compressed[20..20 + first]).unwrap(), 32 * 1024);
-        assert_eq!(snap::raw::decompress_len(&compressed[24 + first..]).unwrap(), 40_000 - 32 * 1024);
+        assert_eq!(
+            snap::raw::decompress_len(&compressed[20..20 + first]).unwrap(),
+            32 * 1024
+        );
+        assert_eq!(
+            snap::raw::decompress_len(&compressed[24 + first..]).unwrap(),
+            40_000 - 32 * 1024
+        );
     }
 
     #[test]
     fn snappy_is_also_read_without_that_frame() {
         let block = snap::raw::Encoder::new().compress_vec(&[7; 100]).unwrap();
-        assert_eq!((decompress(2, &block, 100).unwrap(), decompress(2, &block, 99).is_err()), (vec![7; 100], true));
+        assert_eq!(
+            (
+                decompress(2, &block, 100).unwrap(),
+                decompress(2, &block, 99).is_err()
+            ),
+            (vec![7; 100], true)
+        );
     }
 
     #[test]
@@ -176,12 +225,17 @@ mod tests {
         use lz4::liblz4::BlockChecksum;
         use lz4::{BlockMode, ContentChecksum};
         let plain = Vec::from_iter((0..60_000_u32).flat_map(|index| (index / 7).to_le_bytes()));
-        for (mode, checksum, is_as_java) in
-            [(BlockMode::Independent, ContentChecksum::NoChecksum, true), (BlockMode::Linked, ContentChecksum::ChecksumEnabled, false)]
-        {
+        for (mode, checksum, is_as_java) in [
+            (BlockMode::Independent, ContentChecksum::NoChecksum, true),
+            (BlockMode::Linked, ContentChecksum::ChecksumEnabled, false),
+        ] {
             let mut builder = lz4::EncoderBuilder::new();
-            let mut encoder =
-                builder.block_mode(mode).checksum(checksum).block_checksum(BlockChecksum::NoBlockChecksum).build(Vec::new()).unwrap();
+            let mut encoder = builder
+                .block_mode(mode)
+                .checksum(checksum)
+                .block_checksum(BlockChecksum::NoBlockChecksum)
+                .build(Vec::new())
+                .unwrap();
             io::Write::write_all(&mut encoder, &plain).unwrap();
             let (frame, _) = encoder.finish();
             assert_eq!(frame.starts_with(&LZ4_HEADER), is_as_java);

@@ -1,5 +1,5 @@
-//! Kafka error codes, and which of them are retriable or indicate stale metadata. Follows Kafka's `Errors` and its exception hierarchy
-//! (4.3.0).
+//! Kafka error codes, and which of them are retriable or indicate stale metadata. Follows Kafka's
+//! `Errors` and its exception hierarchy (4.3.0).
 
 use kafka_protocol::error::ResponseError;
 use kafka_protocol::messages::ApiKey;
@@ -9,7 +9,19 @@ use serde::{Deserialize, Serialize};
 const ERRORS: &str = include_str!("errors.tsv");
 
 /// A non-zero error code of a response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+)]
 #[serde(transparent)]
 #[display("{} ({_0})", self.name())]
 pub struct ErrorCode(pub i16);
@@ -93,7 +105,8 @@ impl ErrorCode {
         }
     }
 
-    /// Whether a healthy client gets it in the ordinary course of the protocol. `api` is the response's API key, if that is known.
+    /// Whether a healthy client gets it in the ordinary course of the protocol. `api` is the
+    /// response's API key, if that is known.
     pub(crate) fn is_protocol_step(self, api: Option<i16>) -> bool {
         match ResponseError::try_from_code(self.0) {
             Some(ResponseError::DuplicateSequenceNumber | ResponseError::MemberIdRequired) => true,
@@ -103,7 +116,8 @@ impl ErrorCode {
         }
     }
 
-    /// Like [`Self::is_protocol_step`], but also for an error that is only a problem if it is more frequent than usual.
+    /// Like [`Self::is_protocol_step`], but also for an error that is only a problem if it is more
+    /// frequent than usual.
     pub(crate) fn is_routine(self, api: Option<i16>) -> bool {
         self.is_protocol_step(api) || self == Self::CONCURRENT_TRANSACTIONS
     }
@@ -113,18 +127,43 @@ impl ErrorCode {
         matches!(self.0, 29..=31 | 53)
     }
 
-    /// Whether the Java client's exception for it is an `InvalidMetadataException`: metadata is refreshed, and the request may be retried.
+    /// Whether the Java client's exception for it is an `InvalidMetadataException`: metadata is
+    /// refreshed, and the request may be retried.
     pub(crate) fn invalidates_metadata(self) -> bool {
-        matches!(self.0, 3 | 5 | 6 | 9 | 13 | 56 | 72 | 74 | 80 | 83 | 84 | 100 | 103)
+        matches!(
+            self.0,
+            3 | 5 | 6 | 9 | 13 | 56 | 72 | 74 | 80 | 83 | 84 | 100 | 103
+        )
     }
 
     /// Whether the request may be retried.
     pub(crate) fn is_retriable(self) -> bool {
         self.invalidates_metadata()
-            || matches!(self.0, 2 | 7 | 14 | 15 | 16 | 19 | 20 | 41 | 51 | 70 | 71 | 75 | 78 | 88 | 89 | 106 | 122 | 123 | 133)
+            || matches!(
+                self.0,
+                2 | 7
+                    | 14
+                    | 15
+                    | 16
+                    | 19
+                    | 20
+                    | 41
+                    | 51
+                    | 70
+                    | 71
+                    | 75
+                    | 78
+                    | 88
+                    | 89
+                    | 106
+                    | 122
+                    | 123
+                    | 133
+            )
     }
 
-    /// The Java client's exception class, such as `NotLeaderOrFollowerException`. It does not always match the code's name.
+    /// The Java client's exception class, such as `NotLeaderOrFollowerException`. It does not
+    /// always match the code's name.
     pub(crate) fn exception_class(self) -> &'static str {
         self.row().0
     }
@@ -138,15 +177,22 @@ impl ErrorCode {
     fn row(self) -> (&'static str, &'static str) {
         let find = |code: Self| {
             let prefix = format!("{}\t", code.0);
-            let mut fields = ERRORS.lines().find_map(|line| line.strip_prefix(&prefix))?.split('\t');
+            let mut fields = ERRORS
+                .lines()
+                .find_map(|line| line.strip_prefix(&prefix))?
+                .split('\t');
             Some((fields.nth(1)?, fields.next()?))
         };
-        find(self).or_else(|| find(Self::UNKNOWN_SERVER_ERROR)).unwrap_or(("UnknownServerException", ""))
+        find(self)
+            .or_else(|| find(Self::UNKNOWN_SERVER_ERROR))
+            .unwrap_or(("UnknownServerException", ""))
     }
 
     /// Kafka's name of the code, such as `NOT_LEADER_OR_FOLLOWER`.
     pub(crate) fn name(self) -> String {
-        let Some(known) = ResponseError::try_from_code(self.0) else { return "NONE".to_owned() };
+        let Some(known) = ResponseError::try_from_code(self.0) else {
+            return "NONE".to_owned();
+        };
         let mut name = String::new();
         for character in format!("{known:?}").chars() {
             if character.is_uppercase() && !name.is_empty() {
@@ -164,9 +210,12 @@ mod tests {
 
     #[test]
     fn names_match_kafkas() {
-        for (code, name) in
-            [(6, "NOT_LEADER_OR_FOLLOWER"), (7, "REQUEST_TIMED_OUT"), (3, "UNKNOWN_TOPIC_OR_PARTITION"), (-1, "UNKNOWN_SERVER_ERROR")]
-        {
+        for (code, name) in [
+            (6, "NOT_LEADER_OR_FOLLOWER"),
+            (7, "REQUEST_TIMED_OUT"),
+            (3, "UNKNOWN_TOPIC_OR_PARTITION"),
+            (-1, "UNKNOWN_SERVER_ERROR"),
+        ] {
             assert_eq!(ErrorCode(code).name(), name);
         }
     }
@@ -176,13 +225,24 @@ mod tests {
         let mut lines = 0;
         for (line, code) in ERRORS.lines().zip((-1_i16..).filter(|code| *code != 0)) {
             let fields: Vec<&str> = line.split('\t').collect();
-            assert_eq!(fields[..2], [code.to_string(), ErrorCode(code).name()], "{line}");
-            assert!(fields.len() == 4 && !fields[2].is_empty() && !fields[3].is_empty(), "{line}");
+            assert_eq!(
+                fields[..2],
+                [code.to_string(), ErrorCode(code).name()],
+                "{line}"
+            );
+            assert!(
+                fields.len() == 4 && !fields[2].is_empty() && !fields[3].is_empty(),
+                "{line}"
+            );
             lines += 1;
         }
         assert_eq!(lines, 134, "as many as `Errors` has besides NONE");
         let is_known = |code: &i16| ErrorCode::from_wire(*code) == Some(ErrorCode(*code));
-        assert_eq!((-1..1_000).filter(is_known).max(), Some(133), "a newer one needs its line");
+        assert_eq!(
+            (-1..1_000).filter(is_known).max(),
+            Some(133),
+            "a newer one needs its line"
+        );
     }
 
     #[test]
@@ -209,15 +269,27 @@ mod tests {
         for (code, class) in rows {
             assert_eq!(ErrorCode(code).exception_class(), class, "{code}");
         }
-        assert_eq!(ErrorCode::REQUEST_TIMED_OUT.default_message(), "The request timed out.");
-        assert_eq!(ErrorCode(9_999).default_message(), ErrorCode::UNKNOWN_SERVER_ERROR.default_message());
+        assert_eq!(
+            ErrorCode::REQUEST_TIMED_OUT.default_message(),
+            "The request timed out."
+        );
+        assert_eq!(
+            ErrorCode(9_999).default_message(),
+            ErrorCode::UNKNOWN_SERVER_ERROR.default_message()
+        );
     }
 
     #[test]
     fn an_unknown_code_is_an_unknown_server_error() {
         assert_eq!(ErrorCode::from_wire(0), None);
-        assert_eq!(ErrorCode::from_wire(6), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
-        assert_eq!(ErrorCode::from_wire(30_000), Some(ErrorCode::UNKNOWN_SERVER_ERROR));
+        assert_eq!(
+            ErrorCode::from_wire(6),
+            Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+        );
+        assert_eq!(
+            ErrorCode::from_wire(30_000),
+            Some(ErrorCode::UNKNOWN_SERVER_ERROR)
+        );
     }
 
     #[test]

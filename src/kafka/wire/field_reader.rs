@@ -1,6 +1,8 @@
-//! Reads the fields of messages and versions that the codec lacks, or of which only the start is needed.
+//! Reads the fields of messages and versions that the codec lacks, or of which only the start is
+//! needed.
 //!
-//! Every method returns `None` if the message ends early. Nothing is allocated ahead of the bytes that it is read from.
+//! Every method returns `None` if the message ends early. Nothing is allocated ahead of the bytes
+//! that it is read from.
 
 use std::time::Duration;
 
@@ -22,16 +24,27 @@ pub(crate) fn millis(ms: i32) -> Duration {
     Duration::from_millis(ms.max(0).unsigned_abs().into())
 }
 
-/// The partitions in an assignment of the classic consumer protocol. `topic` converts its topic names.
-pub(crate) fn assignment(bytes: Bytes, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
+/// The partitions in an assignment of the classic consumer protocol. `topic` converts its topic
+/// names.
+pub(crate) fn assignment(
+    bytes: Bytes,
+    topic: impl Fn(&str) -> TopicName,
+) -> Option<Vec<TopicPartition>> {
     let mut reader = FieldReader::new(bytes, false)?;
-    reader.skip(2).map_or(Some(Vec::new()), |()| reader.named_partitions(topic))
+    reader
+        .skip(2)
+        .map_or(Some(Vec::new()), |()| reader.named_partitions(topic))
 }
 
 impl FieldReader {
-    /// `rest` begins with the tagged fields of the header if the version is flexible, and else with the body.
+    /// `rest` begins with the tagged fields of the header if the version is flexible, and else with
+    /// the body.
     pub(crate) fn new(rest: Bytes, is_flexible: bool) -> Option<Self> {
-        let mut reader = Self { rest, is_flexible, elements_left: ELEMENTS_MAX };
+        let mut reader = Self {
+            rest,
+            is_flexible,
+            elements_left: ELEMENTS_MAX,
+        };
         reader.tags().map(|()| reader)
     }
 
@@ -61,8 +74,13 @@ impl FieldReader {
 
     /// Null is read as empty.
     pub(crate) fn text(&mut self) -> Option<String> {
-        let length = if self.is_flexible { self.varint()? - 1 } else { self.i16()?.into() };
-        self.take(length).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        let length = if self.is_flexible {
+            self.varint()? - 1
+        } else {
+            self.i16()?.into()
+        };
+        self.take(length)
+            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Null is read as empty.
@@ -72,24 +90,45 @@ impl FieldReader {
     }
 
     /// Null is read as empty.
-    pub(crate) fn array<T>(&mut self, element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn array<T>(
+        &mut self,
+        element: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<T>> {
         let count = self.length()?;
         self.elements(count, element)
     }
 
     /// An array of structs, of which `fields` reads all but the tagged fields.
-    pub(crate) fn structs<T>(&mut self, mut fields: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    pub(crate) fn structs<T>(
+        &mut self,
+        mut fields: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<T>> {
         self.array(|reader| fields(reader).filter(|_| reader.tags().is_some()))
     }
 
     /// An array of partition indexes.
     pub(crate) fn partitions_of(&mut self, topic: &TopicName) -> Option<Vec<TopicPartition>> {
-        self.array(|reader| Some(TopicPartition { topic: topic.clone(), partition: PartitionIndex(reader.i32()?) }))
+        self.array(|reader| {
+            Some(TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(reader.i32()?),
+            })
+        })
     }
 
     /// An array of topic names, each with its partition indexes. `topic` converts the names.
-    pub(crate) fn named_partitions(&mut self, topic: impl Fn(&str) -> TopicName) -> Option<Vec<TopicPartition>> {
-        Some(self.array(|reader| reader.text().and_then(|name| reader.partitions_of(&topic(&name))))?.concat())
+    pub(crate) fn named_partitions(
+        &mut self,
+        topic: impl Fn(&str) -> TopicName,
+    ) -> Option<Vec<TopicPartition>> {
+        Some(
+            self.array(|reader| {
+                reader
+                    .text()
+                    .and_then(|name| reader.partitions_of(&topic(&name)))
+            })?
+            .concat(),
+        )
     }
 
     /// Whether the array that comes next is null. Only for flexible versions.
@@ -97,7 +136,11 @@ impl FieldReader {
         self.rest.first() == Some(&0)
     }
 
-    fn elements<T>(&mut self, count: i64, mut element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    fn elements<T>(
+        &mut self,
+        count: i64,
+        mut element: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Option<Vec<T>> {
         let count = usize::try_from(count).unwrap_or(0);
         self.elements_left = self.elements_left.checked_sub(count)?;
         (0..count).map(|_| element(self)).collect()
@@ -113,7 +156,11 @@ impl FieldReader {
     }
 
     fn length(&mut self) -> Option<i64> {
-        if self.is_flexible { Some(self.varint()? - 1) } else { self.i32().map(i64::from) }
+        if self.is_flexible {
+            Some(self.varint()? - 1)
+        } else {
+            self.i32().map(i64::from)
+        }
     }
 
     fn take(&mut self, length: i64) -> Option<Bytes> {

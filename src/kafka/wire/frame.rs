@@ -48,22 +48,31 @@ pub(crate) fn encode_request<R: Request>(
     request: &R,
 ) -> Result<BytesMut, WireError> {
     let api = ApiKey::try_from(R::KEY).expect("the crate's own key");
-    let failed = |error: anyhow::Error| WireError::Encode { api, version, reason: format!("{error:#}") };
+    let failed = |error: anyhow::Error| WireError::Encode {
+        api,
+        version,
+        reason: format!("{error:#}"),
+    };
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
         .with_correlation_id(correlation_id)
         .with_client_id(Some(client_id.clone()));
-    let mut frame = BytesMut::with_capacity(4 + 32 + client_id.len() + request.compute_size(version).map_err(failed)?);
+    let mut frame = BytesMut::with_capacity(
+        4 + 32 + client_id.len() + request.compute_size(version).map_err(failed)?,
+    );
     frame.put_i32(0);
-    header.encode(&mut frame, R::header_version(version)).map_err(failed)?;
+    header
+        .encode(&mut frame, R::header_version(version))
+        .map_err(failed)?;
     request.encode(&mut frame, version).map_err(failed)?;
     let length = i32::try_from(frame.len() - 4).map_err(|_| WireError::FrameLength(i32::MAX))?;
     frame[..4].copy_from_slice(&length.to_be_bytes());
     Ok(frame)
 }
 
-/// Reads the correlation id of a response frame (without its length prefix); `None` if it is too short.
+/// Reads the correlation id of a response frame (without its length prefix); `None` if it is too
+/// short.
 pub(crate) fn correlation_id_of(frame: &[u8]) -> Option<i32> {
     Some(i32::from_be_bytes(frame.get(..4)?.try_into().ok()?))
 }
@@ -72,26 +81,46 @@ pub(crate) fn correlation_id_of(frame: &[u8]) -> Option<i32> {
 ///
 /// # Errors
 /// [`WireError::Decode`] if the bytes are not such a response.
-pub fn decode_response<R: Request>(mut frame: Bytes, version: i16) -> Result<R::Response, WireError> {
+pub fn decode_response<R: Request>(
+    mut frame: Bytes,
+    version: i16,
+) -> Result<R::Response, WireError> {
     let api = ApiKey::try_from(R::KEY).expect("the crate's own key");
     let header_version = R::Response::header_version(version);
-    check(&frame, api, version, header_version).map_err(|reason| WireError::Decode { api, version, reason })?;
-    let failed = |error: anyhow::Error| WireError::Decode { api, version, reason: format!("{error:#}") };
+    check(&frame, api, version, header_version).map_err(|reason| WireError::Decode {
+        api,
+        version,
+        reason,
+    })?;
+    let failed = |error: anyhow::Error| WireError::Decode {
+        api,
+        version,
+        reason: format!("{error:#}"),
+    };
     ResponseHeader::decode(&mut frame, header_version).map_err(failed)?;
     R::Response::decode(&mut frame, version).map_err(failed)
 }
 
-/// Validates the counts and lengths of a request frame (without its length prefix) and returns its body.
+/// Validates the counts and lengths of a request frame (without its length prefix) and returns its
+/// body.
 pub(crate) fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
     check_request(frame, api, version).map(|header_bytes| frame.slice(header_bytes..))
 }
 
 /// Encodes a response: 4 bytes of length, header, body.
-pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
-    let failed = |error: anyhow::Error| format!("cannot encode a response of version {version}: {error:#}");
+pub(crate) fn encode_response<R: Encodable + HeaderVersion>(
+    correlation_id: i32,
+    version: i16,
+    response: &R,
+) -> Result<Bytes, String> {
+    let failed =
+        |error: anyhow::Error| format!("cannot encode a response of version {version}: {error:#}");
     let mut frame = BytesMut::with_capacity(16 + response.compute_size(version).map_err(failed)?);
     frame.put_i32(0);
-    ResponseHeader::default().with_correlation_id(correlation_id).encode(&mut frame, R::header_version(version)).map_err(failed)?;
+    ResponseHeader::default()
+        .with_correlation_id(correlation_id)
+        .encode(&mut frame, R::header_version(version))
+        .map_err(failed)?;
     response.encode(&mut frame, version).map_err(failed)?;
     let length = i32::try_from(frame.len() - 4).map_err(|error| error.to_string())?;
     frame[..4].copy_from_slice(&length.to_be_bytes());
@@ -100,7 +129,9 @@ pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32,
 
 /// Puts the 4 bytes of length before a frame's content.
 pub(crate) fn with_length(content: &[u8]) -> Bytes {
-    [&(content.len() as u32).to_be_bytes()[..], content].concat().into()
+    [&(content.len() as u32).to_be_bytes()[..], content]
+        .concat()
+        .into()
 }
 
 /// Cuts a byte stream into response frames.
@@ -115,10 +146,16 @@ impl FrameReader {
         self.pending.extend_from_slice(bytes);
     }
 
-    /// The buffer to receive into, with room for the rest of the frame. A declared length is trusted only up to `bytes_max`.
+    /// The buffer to receive into, with room for the rest of the frame. A declared length is
+    /// trusted only up to `bytes_max`.
     pub(crate) fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
-        let declared = self.pending.first_chunk().map(|prefix| 4 + u32::from_be_bytes(*prefix) as usize);
-        let missing = declared.map_or(bytes_min, |bytes| bytes.saturating_sub(self.pending.len()).max(1));
+        let declared = self
+            .pending
+            .first_chunk()
+            .map(|prefix| 4 + u32::from_be_bytes(*prefix) as usize);
+        let missing = declared.map_or(bytes_min, |bytes| {
+            bytes.saturating_sub(self.pending.len()).max(1)
+        });
         if self.pending.capacity() - self.pending.len() < missing.min(bytes_min) {
             self.pending.reserve(missing.min(bytes_max));
         }
@@ -130,10 +167,16 @@ impl FrameReader {
     /// # Errors
     /// [`WireError::FrameLength`] for an invalid length. The stream is unusable afterwards.
     pub fn next_frame(&mut self) -> Result<Option<Bytes>, WireError> {
-        let Some(prefix) = self.pending.get(..4) else { return Ok(None) };
+        let Some(prefix) = self.pending.get(..4) else {
+            return Ok(None);
+        };
         let length = i32::from_be_bytes([prefix[0], prefix[1], prefix[2], prefix[3]]);
-        let frame_bytes = usize::try_from(length).ok().filter(|bytes| (4..=FRAME_BYTES_MAX).contains(bytes));
-        let Some(frame_bytes) = frame_bytes else { return Err(WireError::FrameLength(length)) };
+        let frame_bytes = usize::try_from(length)
+            .ok()
+            .filter(|bytes| (4..=FRAME_BYTES_MAX).contains(bytes));
+        let Some(frame_bytes) = frame_bytes else {
+            return Err(WireError::FrameLength(length));
+        };
         if self.pending.len() < 4 + frame_bytes {
             return Ok(None);
         }
@@ -168,7 +211,11 @@ mod tests {
                     frames.push(frame);
                 }
             }
-            assert_eq!(frames, [Bytes::from_static(b"abcd1"), Bytes::from_static(b"wxyz")], "cut at {cut}");
+            assert_eq!(
+                frames,
+                [Bytes::from_static(b"abcd1"), Bytes::from_static(b"wxyz")],
+                "cut at {cut}"
+            );
         }
     }
 
@@ -177,7 +224,9 @@ mod tests {
         for length in [-1, 0, 3, i32::MAX] {
             let mut reader = FrameReader::default();
             reader.push(&length.to_be_bytes());
-            assert!(matches!(reader.next_frame(), Err(WireError::FrameLength(declared)) if declared == length));
+            assert!(matches!(
+                reader.next_frame(), Err(WireError::FrameLength(declared)) if declared == length
+            ));
         }
     }
 
@@ -188,12 +237,24 @@ mod tests {
         frame.put_i32(7);
         body.encode(&mut frame, 3).unwrap();
         assert_eq!(correlation_id_of(&frame), Some(7));
-        assert_eq!(decode_response::<ApiVersionsRequest>(frame.freeze(), 3).unwrap(), body);
+        assert_eq!(
+            decode_response::<ApiVersionsRequest>(frame.freeze(), 3).unwrap(),
+            body
+        );
     }
 
     #[test]
     fn the_length_prefix_counts_what_follows() {
-        let frame = encode_request(1, &StrBytes::from_static_str("client"), 3, &ApiVersionsRequest::default()).unwrap();
-        assert_eq!(i32::from_be_bytes(frame[..4].try_into().unwrap()), i32::try_from(frame.len() - 4).unwrap());
+        let frame = encode_request(
+            1,
+            &StrBytes::from_static_str("client"),
+            3,
+            &ApiVersionsRequest::default(),
+        )
+        .unwrap();
+        assert_eq!(
+            i32::from_be_bytes(frame[..4].try_into().unwrap()),
+            i32::try_from(frame.len() - 4).unwrap()
+        );
     }
 }

@@ -1,6 +1,8 @@
 //! The layouts of the group coordinator's responses; see `layouts`.
 
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Name, Struct, Text, TopicId};
+use crate::kafka::wire::validate::FieldKind::{
+    Array, Bytes, Code, Fixed, Name, Struct, Text, TopicId,
+};
 use crate::kafka::wire::validate::{Field, since, within};
 
 const COORDINATORS: &[Field] = &[
@@ -41,10 +43,18 @@ const CLASSIC_GROUPS: &[Field] = &[
     since(3, Fixed(4)), // authorized operations
 ];
 
-pub(super) const DESCRIBE_GROUPS: &[Field] = &[since(1, Fixed(4)), since(0, Array(&Struct(CLASSIC_GROUPS)))];
+pub(super) const DESCRIBE_GROUPS: &[Field] =
+    &[since(1, Fixed(4)), since(0, Array(&Struct(CLASSIC_GROUPS)))];
 
 /// Topic id, topic name and partitions, for each topic.
-const ASSIGNMENT: &[Field] = &[since(0, Array(&Struct(&[since(0, Fixed(16)), since(0, Name), since(0, Array(&Fixed(4)))])))];
+const ASSIGNMENT: &[Field] = &[since(
+    0,
+    Array(&Struct(&[
+        since(0, Fixed(16)),
+        since(0, Name),
+        since(0, Array(&Fixed(4))),
+    ])),
+)];
 
 const CONSUMER_MEMBERS: &[Field] = &[
     since(0, Text),               // member id
@@ -71,7 +81,10 @@ const CONSUMER_GROUPS: &[Field] = &[
     since(0, Fixed(4)), // authorized operations
 ];
 
-pub(super) const CONSUMER_GROUP_DESCRIBE: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(CONSUMER_GROUPS)))];
+pub(super) const CONSUMER_GROUP_DESCRIBE: &[Field] = &[
+    since(0, Fixed(4)),
+    since(0, Array(&Struct(CONSUMER_GROUPS))),
+];
 
 const FETCHED_PARTITIONS: &[Field] = &[
     since(0, Fixed(12)), // index, committed offset
@@ -80,9 +93,17 @@ const FETCHED_PARTITIONS: &[Field] = &[
     since(0, Code),
 ];
 
-const FETCHED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, TopicId), since(0, Array(&Struct(FETCHED_PARTITIONS)))];
+const FETCHED_TOPICS: &[Field] = &[
+    within(0, 9, Name),
+    since(10, TopicId),
+    since(0, Array(&Struct(FETCHED_PARTITIONS))),
+];
 
-const FETCHED_GROUPS: &[Field] = &[since(8, Name), since(8, Array(&Struct(FETCHED_TOPICS))), since(8, Fixed(2))];
+const FETCHED_GROUPS: &[Field] = &[
+    since(8, Name),
+    since(8, Array(&Struct(FETCHED_TOPICS))),
+    since(8, Fixed(2)),
+];
 
 pub(super) const OFFSET_FETCH: &[Field] = &[
     since(3, Fixed(4)), // throttle time ms
@@ -97,7 +118,10 @@ const COMMITTED_TOPICS: &[Field] = &[
     since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, Code)]))), // partitions: index, error code
 ];
 
-pub(super) const OFFSET_COMMIT: &[Field] = &[since(3, Fixed(4)), since(0, Array(&Struct(COMMITTED_TOPICS)))];
+pub(super) const OFFSET_COMMIT: &[Field] = &[
+    since(3, Fixed(4)),
+    since(0, Array(&Struct(COMMITTED_TOPICS))),
+];
 
 const LISTED_GROUPS: &[Field] = &[
     since(0, Name), // group id
@@ -106,7 +130,14 @@ const LISTED_GROUPS: &[Field] = &[
     since(5, Text), // type
 ];
 
-pub(super) const LIST_GROUPS: &[Field] = &[since(1, Fixed(4)), since(0, Fixed(2)), since(0, Array(&Struct(LISTED_GROUPS)))];
+pub(super) const LIST_GROUPS: &[Field] = &[
+    since(1, Fixed(4)),
+    since(0, Fixed(2)),
+    since(0, Array(&Struct(LISTED_GROUPS))),
+];
 
 /// Throttle time, then the ID and error code of each group.
-pub(super) const DELETE_GROUPS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Name), since(0, Fixed(2))])))];
+pub(super) const DELETE_GROUPS: &[Field] = &[
+    since(0, Fixed(4)),
+    since(0, Array(&Struct(&[since(0, Name), since(0, Fixed(2))]))),
+];

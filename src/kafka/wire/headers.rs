@@ -20,7 +20,10 @@ impl<'a> Headers<'a> {
 
     /// The value of the last header with this name.
     pub(crate) fn get(self, name: &str) -> Option<&'a [u8]> {
-        self.iter().filter(|(own, _)| *own == name.as_bytes()).last()?.1
+        self.iter()
+            .filter(|(own, _)| *own == name.as_bytes())
+            .last()?
+            .1
     }
 
     /// The wire format, including the count even if it is zero.
@@ -32,7 +35,9 @@ impl<'a> Headers<'a> {
 
 #[inline]
 fn nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
-    let Ok(length) = usize::try_from(varint(rest)?) else { return Some(None) };
+    let Ok(length) = usize::try_from(varint(rest)?) else {
+        return Some(None);
+    };
     rest.split_off(..length).map(Some)
 }
 
@@ -41,7 +46,9 @@ fn nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 pub(super) fn varint(rest: &mut &[u8]) -> Option<i64> {
     let (value, after) = match **rest {
         [low @ ..0x80, ref after @ ..] => (i64::from(low), after),
-        [low, high @ ..0x80, ref after @ ..] => (i64::from(low & 0x7f) | i64::from(high) << 7, after),
+        [low, high @ ..0x80, ref after @ ..] => {
+            (i64::from(low & 0x7f) | i64::from(high) << 7, after)
+        }
         _ => return long_varint(rest),
     };
     *rest = after;
@@ -107,20 +114,43 @@ mod tests {
         buffer.push(b"null", None);
         let mut builder = BatchBuilder::new(1_000, 0);
         assert!(
-            builder.try_append(5, Some(b"key"), None, buffer.headers()) && builder.try_append(6, None, Some(b"plain"), Headers::default())
+            builder.try_append(5, Some(b"key"), None, buffer.headers())
+                && builder.try_append(6, None, Some(b"plain"), Headers::default())
         );
         let batch = builder.finish(None);
-        let theirs = RecordBatchDecoder::decode(&mut batch.clone()).unwrap().records;
-        let headers = Vec::from_iter(theirs[0].headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())));
-        assert_eq!((headers, &theirs[0].value), (vec![("long", Some(&long[..])), ("null", None)], &None));
+        let theirs = RecordBatchDecoder::decode(&mut batch.clone())
+            .unwrap()
+            .records;
+        let headers = Vec::from_iter(
+            theirs[0]
+                .headers
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.as_deref())),
+        );
+        assert_eq!(
+            (headers, &theirs[0].value),
+            (vec![("long", Some(&long[..])), ("null", None)], &None)
+        );
         let ours = next_unpacked(&mut batch.clone()).unwrap().unwrap();
         let entries = Vec::from_iter(ours.entries().map(Result::unwrap));
-        assert_eq!((entries[0].record.value, entries[0].headers), (None, buffer.headers()));
-        assert_eq!([entries[0].headers.get("long"), entries[1].headers.get("long")], [Some(&long[..]), None]);
+        assert_eq!(
+            (entries[0].record.value, entries[0].headers),
+            (None, buffer.headers())
+        );
+        assert_eq!(
+            [
+                entries[0].headers.get("long"),
+                entries[1].headers.get("long")
+            ],
+            [Some(&long[..]), None]
+        );
     }
 
     #[test]
     fn a_count_beyond_the_bytes_yields_only_whole_headers() {
-        assert_eq!(Vec::from_iter(Headers(&[0xfe, 0xff, 0x7f, 2, b'a', 1, 20, b'b']).iter()), [(&b"a"[..], None)]);
+        assert_eq!(
+            Vec::from_iter(Headers(&[0xfe, 0xff, 0x7f, 2, b'a', 1, 20, b'b']).iter()),
+            [(&b"a"[..], None)]
+        );
     }
 }

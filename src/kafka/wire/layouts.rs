@@ -1,18 +1,23 @@
-//! The fields of every response that this client reads, by version, from Kafka's message definitions (4.3.0).
+//! The fields of every response that this client reads, by version, from Kafka's message
+//! definitions (4.3.0).
 //!
-//! They contain only what `validate` needs for validation: widths, strings and arrays. Tests generate frames from them and check these against
-//! the codec crate.
+//! They contain only what `validate` needs for validation: widths, strings and arrays. Tests
+//! generate frames from them and check these against the codec crate.
 
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::cluster_layouts::{
-    ALTER_CLIENT_QUOTAS, CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS, DESCRIBE_LOG_DIRS, UPDATE_FEATURES,
+    ALTER_CLIENT_QUOTAS, CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS,
+    DESCRIBE_LOG_DIRS, UPDATE_FEATURES,
 };
 use crate::kafka::wire::group_layouts::{
-    CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
+    CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS,
+    OFFSET_COMMIT, OFFSET_FETCH,
 };
 use crate::kafka::wire::proxy_layouts::response_layout_of;
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Message, Name, Optional, Resource, Struct, Text, TopicId};
+use crate::kafka::wire::validate::FieldKind::{
+    Array, Bytes, Code, Fixed, Message, Name, Optional, Resource, Struct, Text, TopicId,
+};
 use crate::kafka::wire::validate::{Field, since, tagged, within};
 
 /// The layout of an API's response, or `None` if neither the client nor the proxy decodes it.
@@ -295,7 +300,7 @@ const LIST_OFFSETS: &[Field] = &[
 ];
 
 const TOPIC_PARTITIONS: &[Field] = &[
-    since(0, Fixed(14)),        // error code, partition index, leader id, leader epoch
+    since(0, Fixed(14)), // error code, partition index, leader id, leader epoch
     since(0, Array(&Fixed(4))), // replica nodes
     since(0, Array(&Fixed(4))), // isr nodes
     since(0, Array(&Fixed(4))), // eligible leader replicas
@@ -378,8 +383,8 @@ const SNAPSHOT_NODE_ENDPOINTS: &[Field] = &[
 ];
 
 const FETCH_SNAPSHOT: &[Field] = &[
-    since(0, Fixed(6)),                                    // throttle time ms, error code
-    since(0, Array(&Struct(SNAPSHOT_TOPICS))),             // topics
+    since(0, Fixed(6)),                        // throttle time ms, error code
+    since(0, Array(&Struct(SNAPSHOT_TOPICS))), // topics
     tagged(0, 1, Array(&Struct(SNAPSHOT_NODE_ENDPOINTS))), // node endpoints
 ];
 
@@ -434,10 +439,10 @@ const CONFIG_SYNONYMS: &[Field] = &[
 const CONFIG_ENTRIES: &[Field] = &[
     since(0, Text),                            // name
     since(0, Text),                            // value
-    since(0, Fixed(3)),                        // read only, config source (is default before 1), is sensitive
+    since(0, Fixed(3)), // read only, config source (is default before 1), is sensitive
     since(1, Array(&Struct(CONFIG_SYNONYMS))), // synonyms
-    since(3, Fixed(1)),                        // config type
-    since(3, Text),                            // documentation
+    since(3, Fixed(1)), // config type
+    since(3, Text),     // documentation
 ];
 
 const CONFIG_RESULTS: &[Field] = &[

@@ -1,13 +1,15 @@
 //! Reads record batches (format v2) from fetched log data, without copying.
 //!
-//! Declared lengths are checked against the available bytes and never used for allocation. The metadata log is uncompressed, so
-//! [`next_batch`] rejects compressed batches. [`next_unpacked`] decompresses those of topics.
+//! Declared lengths are checked against the available bytes and never used for allocation. The
+//! metadata log is uncompressed, so [`next_batch`] rejects compressed batches. [`next_unpacked`]
+//! decompresses those of topics.
 
 use bytes::Bytes;
 
 use crate::kafka::wire::batch::{HEADER_BYTES, at};
 use crate::kafka::wire::batch_header::{
-    CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at,
+    CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at,
+    i64_at,
 };
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
@@ -55,7 +57,10 @@ pub enum LogError {
         what: String,
     },
     /// A metadata log batch is compressed.
-    #[error("the batch at offset {offset} is compressed with codec {codec}, but metadata log batches must be uncompressed")]
+    #[error(
+        "the batch at offset {offset} is compressed with codec {codec}, but metadata log batches \
+         must be uncompressed"
+    )]
     Compressed {
         /// The batch's base offset.
         offset: i64,
@@ -63,7 +68,10 @@ pub enum LogError {
         codec: i16,
     },
     /// Its offsets or counts contradict each other.
-    #[error("the batch at offset {offset} has {records} records, but its last offset delta is {last_delta}")]
+    #[error(
+        "the batch at offset {offset} has {records} records, but its last offset delta is \
+         {last_delta}"
+    )]
     Counts {
         /// The batch's base offset.
         offset: i64,
@@ -146,19 +154,24 @@ impl LogRecord<'_> {
     }
 }
 
-/// Removes the next complete batch from the front of metadata log data. Returns `None` if the batch is incomplete.
+/// Removes the next complete batch from the front of metadata log data. Returns `None` if the batch
+/// is incomplete.
 ///
 /// # Errors
 /// The batch is invalid or compressed. The rest of the data is unusable.
 pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     match next_raw(log)? {
         Some((batch, 0)) => Ok(Some(batch)),
-        Some((batch, codec)) => Err(LogError::Compressed { offset: batch.base_offset, codec }),
+        Some((batch, codec)) => Err(LogError::Compressed {
+            offset: batch.base_offset,
+            codec,
+        }),
         None => Ok(None),
     }
 }
 
-/// Removes the next complete batch from the front of any log data, and decompresses it if necessary.
+/// Removes the next complete batch from the front of any log data, and decompresses it if
+/// necessary.
 ///
 /// # Errors
 /// The batch is invalid. The rest of the data is unusable.
@@ -167,7 +180,11 @@ pub(crate) fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogErro
         Some((mut batch, codec)) if codec != 0 => {
             // The codec ID has only three bits.
             let decompressed = decompress(codec as u8, &batch.records, DECOMPRESSED_BYTES_MAX);
-            let to_error = |source: std::io::Error| LogError::Unpack { offset: batch.base_offset, codec, what: source.to_string() };
+            let to_error = |source: std::io::Error| LogError::Unpack {
+                offset: batch.base_offset,
+                codec,
+                what: source.to_string(),
+            };
             batch.records = decompressed.map_err(to_error)?.into();
             Ok(Some(batch))
         }
@@ -177,11 +194,17 @@ pub(crate) fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogErro
 
 /// Removes the next batch without decompressing it, and returns it with its codec ID.
 fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
-    let Some(prefix) = log.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+    let Some(prefix) = log.first_chunk::<PREFIX_BYTES>() else {
+        return Ok(None);
+    };
     let offset = i64_at(prefix, 0);
     let bytes = i32_at(prefix, at::LENGTH);
-    let length = usize::try_from(bytes).ok().filter(|bytes| (HEADER_BYTES - PREFIX_BYTES..=FRAME_BYTES_MAX).contains(bytes));
-    let Some(length) = length else { return Err(LogError::Length { offset, bytes }) };
+    let length = usize::try_from(bytes)
+        .ok()
+        .filter(|bytes| (HEADER_BYTES - PREFIX_BYTES..=FRAME_BYTES_MAX).contains(bytes));
+    let Some(length) = length else {
+        return Err(LogError::Length { offset, bytes });
+    };
     if log.len() < PREFIX_BYTES + length {
         return Ok(None);
     }
@@ -191,8 +214,14 @@ fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     let records = i32_at(&header, at::RECORD_COUNT);
     let last_delta = i32_at(&header, at::LAST_OFFSET_DELTA);
     let next_offset = offset.checked_add(i64::from(last_delta) + 1);
-    let Some(next_offset) = next_offset.filter(|_| offset >= 0 && records >= 0 && last_delta >= 0 && records - 1 <= last_delta) else {
-        return Err(LogError::Counts { offset, records, last_delta });
+    let Some(next_offset) = next_offset
+        .filter(|_| offset >= 0 && records >= 0 && last_delta >= 0 && records - 1 <= last_delta)
+    else {
+        return Err(LogError::Counts {
+            offset,
+            records,
+            last_delta,
+        });
     };
     let attributes = i16_at(&header, at::ATTRIBUTES);
     let batch = LogBatch {
@@ -200,9 +229,11 @@ fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         next_offset,
         leader_epoch: i32_at(&header, PREFIX_BYTES),
         is_control: attributes & CONTROL_BIT != 0,
-        txn_producer_id: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
+        txn_producer_id: (attributes & TRANSACTIONAL_BIT != 0)
+            .then(|| i64_at(&header, at::PRODUCER_ID)),
         fingerprint: fingerprint(&header),
-        append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
+        append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0)
+            .then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
         record_count: records,
         records: batch.clone(),
@@ -228,7 +259,8 @@ impl LogBatch {
         i64::from(self.record_count) == self.next_offset - self.base_offset
     }
 
-    /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records again.
+    /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records
+    /// again.
     pub(crate) fn records_crc(&self) -> u32 {
         crc32c::crc32c(&self.stored)
     }
@@ -243,7 +275,10 @@ impl LogBatch {
     pub(crate) fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
-        let malformed = |what| LogError::Record { offset: self.base_offset, what };
+        let malformed = |what| LogError::Record {
+            offset: self.base_offset,
+            what,
+        };
         std::iter::from_fn(move || {
             if left == 0 {
                 let surplus = !std::mem::take(&mut rest).is_empty();
@@ -266,14 +301,22 @@ impl LogBatch {
         let (_attributes, mut record) = record.split_first().ok_or("it is empty")?;
         let timestamp_delta = number(&mut record)?;
         let offset_delta = number(&mut record)?;
-        let offset = self.base_offset.checked_add(offset_delta).filter(|offset| (self.base_offset..self.next_offset).contains(offset));
+        let offset = self
+            .base_offset
+            .checked_add(offset_delta)
+            .filter(|offset| (self.base_offset..self.next_offset).contains(offset));
         let read = LogRecord {
             offset: offset.ok_or("its offset lies outside its batch")?,
-            timestamp_ms: self.append_time_ms.unwrap_or_else(|| self.base_timestamp_ms.saturating_add(timestamp_delta)),
+            timestamp_ms: self
+                .append_time_ms
+                .unwrap_or_else(|| self.base_timestamp_ms.saturating_add(timestamp_delta)),
             key: nullable(&mut record)?,
             value: nullable(&mut record)?,
         };
-        Ok(RecordEntry { record: read, headers: Headers(record) })
+        Ok(RecordEntry {
+            record: read,
+            headers: Headers(record),
+        })
     }
 }
 
@@ -284,7 +327,9 @@ fn nullable<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, &'static str> {
         return Ok(None);
     }
     let length = usize::try_from(length).map_err(|_| "a length is negative")?;
-    let (bytes, after) = rest.split_at_checked(length).ok_or("a key or value is truncated")?;
+    let (bytes, after) = rest
+        .split_at_checked(length)
+        .ok_or("a key or value is truncated")?;
     *rest = after;
     Ok(Some(bytes))
 }
@@ -292,13 +337,19 @@ fn nullable<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, &'static str> {
 #[inline(always)]
 fn number(rest: &mut &[u8]) -> Result<i64, &'static str> {
     let is_short = rest.len() < 10;
-    varint(rest).ok_or(if is_short { "a number is truncated" } else { "a number has more than 64 bits" })
+    varint(rest).ok_or(if is_short {
+        "a number is truncated"
+    } else {
+        "a number has more than 64 bits"
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
-    use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
+    use kafka_protocol::records::{
+        Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType,
+    };
     use proptest::prelude::*;
 
     use super::*;
@@ -325,12 +376,26 @@ mod tests {
     /// A batch as the codec crate writes it.
     fn batch(records: &[Record], compression: Compression) -> BytesMut {
         let mut bytes = BytesMut::new();
-        RecordBatchEncoder::encode(&mut bytes, records, &RecordEncodeOptions { version: 2, compression }).unwrap();
+        RecordBatchEncoder::encode(
+            &mut bytes,
+            records,
+            &RecordEncodeOptions {
+                version: 2,
+                compression,
+            },
+        )
+        .unwrap();
         bytes
     }
 
     fn two() -> BytesMut {
-        batch(&[record(40, 1_000, Some(b"key".to_vec()), b"one".to_vec()), record(41, 1_005, None, b"two".to_vec())], Compression::None)
+        batch(
+            &[
+                record(40, 1_000, Some(b"key".to_vec()), b"one".to_vec()),
+                record(41, 1_005, None, b"two".to_vec()),
+            ],
+            Compression::None,
+        )
     }
 
     /// Overwrites bytes and recomputes the checksum.
@@ -347,10 +412,34 @@ mod tests {
         log.truncate(log.len() - 1);
         let mut log = Bytes::from(log);
         let first = next_batch(&mut log).unwrap().unwrap();
-        assert_eq!((first.base_offset, first.next_offset, first.leader_epoch, first.is_control), (40, 42, 5, false));
+        assert_eq!(
+            (
+                first.base_offset,
+                first.next_offset,
+                first.leader_epoch,
+                first.is_control
+            ),
+            (40, 42, 5, false)
+        );
         let records: Vec<_> = first.records().map(Result::unwrap).collect();
-        assert_eq!(records[0], LogRecord { offset: 40, timestamp_ms: 1_000, key: Some(b"key"), value: Some(b"one") });
-        assert_eq!(records[1], LogRecord { offset: 41, timestamp_ms: 1_005, key: None, value: Some(b"two") });
+        assert_eq!(
+            records[0],
+            LogRecord {
+                offset: 40,
+                timestamp_ms: 1_000,
+                key: Some(b"key"),
+                value: Some(b"one")
+            }
+        );
+        assert_eq!(
+            records[1],
+            LogRecord {
+                offset: 41,
+                timestamp_ms: 1_005,
+                key: None,
+                value: Some(b"two")
+            }
+        );
         assert_eq!(next_batch(&mut log), Ok(None));
         assert_eq!(log.len(), two().len() - 1);
     }
@@ -358,13 +447,31 @@ mod tests {
     #[test]
     fn an_invalid_batch_is_reported() {
         let rows = [
-            (patched(two(), at::LENGTH, &[0, 0, 0, 9]), "the batch at offset 40 has an invalid length of 9 bytes"),
-            (patched(two(), at::LENGTH, &[0x7f; 4]), "the batch at offset 40 has an invalid length of 2139062143 bytes"),
+            (
+                patched(two(), at::LENGTH, &[0, 0, 0, 9]),
+                "the batch at offset 40 has an invalid length of 9 bytes",
+            ),
+            (
+                patched(two(), at::LENGTH, &[0x7f; 4]),
+                "the batch at offset 40 has an invalid length of 2139062143 bytes",
+            ),
             (patched(two(), 16, &[1]), "has message format 1"),
-            (patched(two(), at::LAST_OFFSET_DELTA, &[0; 4]), "has 2 records, but its last offset delta is 0"),
-            (patched(two(), at::RECORD_COUNT, &[0xff; 4]), "has -1 records"),
-            (patched(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]), "has 2 records"),
-            (batch(&[record(40, 0, None, vec![7; 90])], Compression::Gzip).freeze(), "is compressed with codec 1"),
+            (
+                patched(two(), at::LAST_OFFSET_DELTA, &[0; 4]),
+                "has 2 records, but its last offset delta is 0",
+            ),
+            (
+                patched(two(), at::RECORD_COUNT, &[0xff; 4]),
+                "has -1 records",
+            ),
+            (
+                patched(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]),
+                "has 2 records",
+            ),
+            (
+                batch(&[record(40, 0, None, vec![7; 90])], Compression::Gzip).freeze(),
+                "is compressed with codec 1",
+            ),
         ];
         for (mut log, expected) in rows {
             let error = next_batch(&mut log).unwrap_err();
@@ -372,7 +479,10 @@ mod tests {
         }
         let mut damaged = two();
         damaged[HEADER_BYTES + 3] ^= 1;
-        assert_eq!(next_batch(&mut damaged.freeze()), Err(LogError::Checksum { offset: 40 }));
+        assert_eq!(
+            next_batch(&mut damaged.freeze()),
+            Err(LogError::Checksum { offset: 40 })
+        );
     }
 
     #[test]
@@ -393,46 +503,81 @@ mod tests {
             assert!(error.to_string().contains(expected), "{expected}: {error}");
             assert!(read.len() <= 2);
         }
-        let fewer = next_batch(&mut patched(two(), at::RECORD_COUNT, &[0, 0, 0, 1])).unwrap().unwrap();
+        let fewer = next_batch(&mut patched(two(), at::RECORD_COUNT, &[0, 0, 0, 1]))
+            .unwrap()
+            .unwrap();
         let error = fewer.records().last().unwrap().unwrap_err();
-        assert!(error.to_string().contains("after the last record"), "{error}");
+        assert!(
+            error.to_string().contains("after the last record"),
+            "{error}"
+        );
     }
 
     #[test]
     fn compressed_batches_are_decompressed_and_corrupt_ones_reported() {
-        let written = [record(40, 1_000, Some(b"key".to_vec()), vec![7; 90]), record(41, 1_005, None, vec![8; 90])];
+        let written = [
+            record(40, 1_000, Some(b"key".to_vec()), vec![7; 90]),
+            record(41, 1_005, None, vec![8; 90]),
+        ];
         for codec in [Compression::None, Compression::Gzip, Compression::Snappy] {
             let mut log = batch(&written, codec).freeze();
             let read = next_unpacked(&mut log).unwrap().unwrap();
-            let values: Vec<_> = read.records().map(|record| record.unwrap().value.unwrap().to_vec()).collect();
+            let values: Vec<_> = read
+                .records()
+                .map(|record| record.unwrap().value.unwrap().to_vec())
+                .collect();
             assert_eq!(values, [vec![7; 90], vec![8; 90]], "{codec:?}");
         }
         let mut broken = patched(batch(&written, Compression::Gzip), HEADER_BYTES, &[0]);
         let error = next_unpacked(&mut broken).unwrap_err();
-        assert!(error.to_string().contains("cannot decompress the batch at offset 40 (codec 1)"), "{error}");
+        assert!(
+            error
+                .to_string()
+                .contains("cannot decompress the batch at offset 40 (codec 1)"),
+            "{error}"
+        );
         let mut unknown = patched(two(), at::ATTRIBUTES, &[0, 7]);
         let error = next_unpacked(&mut unknown).unwrap_err();
-        assert!(error.to_string().contains("codec 7 is not built in"), "{error}");
+        assert!(
+            error.to_string().contains("codec 7 is not built in"),
+            "{error}"
+        );
     }
 
     proptest! {
         #[test]
         fn batches_from_the_codec_crate_are_read(
             records in prop::collection::vec(
-                (0_i64..2_000_000_000_000, prop::option::of(prop::collection::vec(any::<u8>(), 0..40)), prop::collection::vec(any::<u8>(), 0..300)),
+                (
+                    0_i64..2_000_000_000_000,
+                    prop::option::of(prop::collection::vec(any::<u8>(), 0..40)),
+                    prop::collection::vec(any::<u8>(), 0..300)
+                ),
                 1..20,
             ),
             base in 0_i64..1_000_000_000_000,
         ) {
-            let written: Vec<_> = (base..).zip(&records).map(|(offset, (at, key, value))| record(offset, *at, key.clone(), value.clone())).collect();
+            let written: Vec<_> = (base..)
+                .zip(&records)
+                .map(|(offset, (at, key, value))| record(offset, *at, key.clone(), value.clone()))
+                .collect();
             let mut log = batch(&written, Compression::None).freeze();
             let batch = next_batch(&mut log).unwrap().unwrap();
             prop_assert!(log.is_empty());
-            prop_assert_eq!((batch.base_offset, batch.next_offset), (base, base + records.len() as i64));
+            prop_assert_eq!(
+                (batch.base_offset, batch.next_offset),
+                (base, base + records.len() as i64)
+            );
             for (read, written) in batch.records().zip(&written) {
                 let read = read.unwrap();
-                prop_assert_eq!((read.offset, read.timestamp_ms), (written.offset, written.timestamp));
-                prop_assert_eq!((read.key, read.value), (written.key.as_deref(), written.value.as_deref()));
+                prop_assert_eq!(
+                    (read.offset, read.timestamp_ms),
+                    (written.offset, written.timestamp)
+                );
+                prop_assert_eq!(
+                    (read.key, read.value),
+                    (written.key.as_deref(), written.value.as_deref())
+                );
             }
             prop_assert_eq!(batch.records().count(), records.len());
         }

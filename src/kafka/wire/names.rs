@@ -22,11 +22,15 @@ pub(crate) fn api_names() -> Vec<String> {
 }
 
 pub(crate) fn api_key(name: &str) -> Option<i16> {
-    ApiKey::iter().map(|api| api as i16).chain([STREAMS_GROUP_HEARTBEAT]).find(|key| api_name(*key).eq_ignore_ascii_case(name))
+    ApiKey::iter()
+        .map(|api| api as i16)
+        .chain([STREAMS_GROUP_HEARTBEAT])
+        .find(|key| api_name(*key).eq_ignore_ascii_case(name))
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {
-    (-1..CODES_MAX).filter_map(|number| ErrorCode::from_wire(number).filter(|code| code.0 == number))
+    (-1..CODES_MAX)
+        .filter_map(|number| ErrorCode::from_wire(number).filter(|code| code.0 == number))
 }
 
 pub(crate) fn error_names() -> Vec<String> {

@@ -1,6 +1,7 @@
 //! An encoded request as a list of buffers for vectored writes.
 //!
-//! Record batches are large and complete before their request is built, so the frame references them instead of copying them.
+//! Record batches are large and complete before their request is built, so the frame references
+//! them instead of copying them.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -17,7 +18,10 @@ pub(crate) struct OutgoingFrame {
 impl OutgoingFrame {
     /// Builds a frame from buffers, skipping empty ones.
     pub(crate) fn new(buffers: impl IntoIterator<Item = Bytes>) -> Self {
-        let buffers: VecDeque<Bytes> = buffers.into_iter().filter(|buffer| !buffer.is_empty()).collect();
+        let buffers: VecDeque<Bytes> = buffers
+            .into_iter()
+            .filter(|buffer| !buffer.is_empty())
+            .collect();
         let bytes = buffers.iter().map(Bytes::len).sum();
         Self { buffers, bytes }
     }
@@ -85,7 +89,10 @@ mod tests {
             for most in writes {
                 let mut slices = vec![IoSlice::new(&[]); room];
                 let filled = frame.fill(&mut slices);
-                let offered: Vec<u8> = slices[..filled].iter().flat_map(|slice| slice.to_vec()).collect();
+                let offered: Vec<u8> = slices[..filled]
+                    .iter()
+                    .flat_map(|slice| slice.to_vec())
+                    .collect();
                 prop_assert_eq!(offered.is_empty(), frame.bytes() == 0);
                 let written = most.min(offered.len());
                 out.extend_from_slice(&offered[..written]);

@@ -1,6 +1,7 @@
 //! Encodes Produce requests, versions 3 to 13, without copying large record batches.
 //!
-//! The codec crate is not used, because it copies every batch into the frame. The tests decode every version with it.
+//! The codec crate is not used, because it copies every batch into the frame. The tests decode
+//! every version with it.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, RequestHeader};
@@ -35,7 +36,8 @@ pub(crate) struct ProduceBatch<'a> {
 /// Encodes a Produce request. Batches of the same topic must be adjacent.
 ///
 /// # Errors
-/// [`WireError::Encode`] for a version that does not exist, [`WireError::FrameLength`] for more than a frame can hold.
+/// [`WireError::Encode`] for a version that does not exist, [`WireError::FrameLength`] for more
+/// than a frame can hold.
 pub(crate) fn encode_produce(
     correlation_id: i32,
     client_id: &StrBytes,
@@ -44,13 +46,23 @@ pub(crate) fn encode_produce(
     timeout_ms: i32,
     batches: &[ProduceBatch<'_>],
 ) -> Result<OutgoingFrame, WireError> {
-    let failed = |reason: String| WireError::Encode { api: ApiKey::Produce, version, reason };
+    let failed = |reason: String| WireError::Encode {
+        api: ApiKey::Produce,
+        version,
+        reason,
+    };
     let versions = <ProduceRequest as Message>::VERSIONS;
     if version < versions.min || version > versions.max {
-        return Err(failed(format!("only versions {} to {} are supported", versions.min, versions.max)));
+        return Err(failed(format!(
+            "only versions {} to {} are supported",
+            versions.min, versions.max
+        )));
     }
-    let mut writer =
-        ProduceWriter { pieces: Vec::new(), buffer: BytesMut::with_capacity(256), is_flexible: version >= FIRST_FLEXIBLE_VERSION };
+    let mut writer = ProduceWriter {
+        pieces: Vec::new(),
+        buffer: BytesMut::with_capacity(256),
+        is_flexible: version >= FIRST_FLEXIBLE_VERSION,
+    };
     writer.buffer.put_i32(0);
     RequestHeader::default()
         .with_request_api_key(ApiKey::Produce as i16)
@@ -75,7 +87,11 @@ impl ProduceWriter {
         self.no_transactional_id();
         self.buffer.put_i16(acks);
         self.buffer.put_i32(timeout_ms);
-        self.length(batches.chunk_by(|one, next| one.topic == next.topic).count());
+        self.length(
+            batches
+                .chunk_by(|one, next| one.topic == next.topic)
+                .count(),
+        );
         for topic in batches.chunk_by(|one, next| one.topic == next.topic) {
             self.topic(version, topic);
         }
@@ -85,7 +101,12 @@ impl ProduceWriter {
     fn topic(&mut self, version: i16, batches: &[ProduceBatch<'_>]) {
         let Some(first) = batches.first() else { return };
         if version >= FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS {
-            self.buffer.put_slice(first.topic_id.map_or_else(uuid::Uuid::nil, |id| id.0).as_bytes());
+            self.buffer.put_slice(
+                first
+                    .topic_id
+                    .map_or_else(uuid::Uuid::nil, |id| id.0)
+                    .as_bytes(),
+            );
         } else {
             self.name(first.topic.as_str());
         }
@@ -105,7 +126,11 @@ impl ProduceWriter {
     }
 
     fn no_transactional_id(&mut self) {
-        if self.is_flexible { self.buffer.put_u8(0) } else { self.buffer.put_i16(-1) }
+        if self.is_flexible {
+            self.buffer.put_u8(0)
+        } else {
+            self.buffer.put_i16(-1)
+        }
     }
 
     fn name(&mut self, name: &str) {
@@ -113,15 +138,19 @@ impl ProduceWriter {
             self.length(name.len());
         } else {
             // A topic's name has 249 characters at most.
-            self.buffer.put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
+            self.buffer
+                .put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
         }
         self.buffer.put_slice(name.as_bytes());
     }
 
-    /// Writes the length of an array or byte field. A compact length is one higher, because 0 means null.
+    /// Writes the length of an array or byte field. A compact length is one higher, because 0 means
+    /// null.
     fn length(&mut self, length: usize) {
         if !self.is_flexible {
-            return self.buffer.put_i32(i32::try_from(length).unwrap_or(i32::MAX));
+            return self
+                .buffer
+                .put_i32(i32::try_from(length).unwrap_or(i32::MAX));
         }
         crate::varint::encode(length as u64 + 1, |byte| self.buffer.put_u8(byte));
     }
@@ -136,11 +165,20 @@ impl ProduceWriter {
     fn finish(mut self) -> Result<OutgoingFrame, WireError> {
         let total: usize = self.pieces.iter().map(Bytes::len).sum::<usize>() + self.buffer.len();
         let length = i32::try_from(total - 4).map_err(|_| WireError::FrameLength(i32::MAX))?;
-        // The length prefix is in the first piece, which holds the header and names but never a batch. It is copied if its buffer is
-        // shared.
-        let mut first = if self.pieces.is_empty() { self.buffer.split() } else { BytesMut::from(self.pieces.remove(0)) };
+        // The length prefix is in the first piece, which holds the header and names but never a
+        // batch. It is copied if its buffer is shared.
+        let mut first = if self.pieces.is_empty() {
+            self.buffer.split()
+        } else {
+            BytesMut::from(self.pieces.remove(0))
+        };
         first[..4].copy_from_slice(&length.to_be_bytes());
-        Ok(OutgoingFrame::new([first.freeze()].into_iter().chain(self.pieces).chain([self.buffer.freeze()])))
+        Ok(OutgoingFrame::new(
+            [first.freeze()]
+                .into_iter()
+                .chain(self.pieces)
+                .chain([self.buffer.freeze()]),
+        ))
     }
 }
 
@@ -152,10 +190,19 @@ mod tests {
 
     fn read(frame: &OutgoingFrame, version: i16) -> (RequestHeader, ProduceRequest) {
         let mut bytes = frame.to_bytes();
-        assert_eq!(bytes.get_i32(), i32::try_from(bytes.len()).unwrap(), "the length counts what follows");
-        let header = RequestHeader::decode(&mut bytes, ProduceRequest::header_version(version)).unwrap();
+        assert_eq!(
+            bytes.get_i32(),
+            i32::try_from(bytes.len()).unwrap(),
+            "the length counts what follows"
+        );
+        let header =
+            RequestHeader::decode(&mut bytes, ProduceRequest::header_version(version)).unwrap();
         let request = ProduceRequest::decode(&mut bytes, version).unwrap();
-        assert!(bytes.is_empty(), "version {version}: {} bytes too many", bytes.len());
+        assert!(
+            bytes.is_empty(),
+            "version {version}: {} bytes too many",
+            bytes.len()
+        );
         (header, request)
     }
 
@@ -164,8 +211,18 @@ mod tests {
         let orders = TopicName::from("orders");
         let other = TopicName::from("other");
         let id = TopicId(uuid::Uuid::from_u128(7));
-        let records = [Bytes::from(vec![1; 10]), Bytes::from(vec![2; 5_000]), Bytes::from(vec![3; 200_000]), Bytes::from(vec![4; 61])];
-        let batch = |topic, topic_id, partition, records| ProduceBatch { topic, topic_id, partition: PartitionIndex(partition), records };
+        let records = [
+            Bytes::from(vec![1; 10]),
+            Bytes::from(vec![2; 5_000]),
+            Bytes::from(vec![3; 200_000]),
+            Bytes::from(vec![4; 61]),
+        ];
+        let batch = |topic, topic_id, partition, records| ProduceBatch {
+            topic,
+            topic_id,
+            partition: PartitionIndex(partition),
+            records,
+        };
         let batches = [
             batch(&orders, Some(id), 0, &records[0]),
             batch(&orders, Some(id), 300, &records[1]),
@@ -176,18 +233,43 @@ mod tests {
         for version in 3..=13 {
             let frame = encode_produce(42, &client_id, version, -1, 30_000, &batches).unwrap();
             let (header, request) = read(&frame, version);
-            assert_eq!((header.correlation_id, header.request_api_version, header.client_id), (42, version, Some(client_id.clone())));
-            assert_eq!((request.acks, request.timeout_ms, request.transactional_id), (-1, 30_000, None));
-            let topics: Vec<_> = request.topic_data.iter().map(|topic| (topic.name.0.to_string(), topic.topic_id)).collect();
+            assert_eq!(
+                (
+                    header.correlation_id,
+                    header.request_api_version,
+                    header.client_id
+                ),
+                (42, version, Some(client_id.clone()))
+            );
+            assert_eq!(
+                (request.acks, request.timeout_ms, request.transactional_id),
+                (-1, 30_000, None)
+            );
+            let topics: Vec<_> = request
+                .topic_data
+                .iter()
+                .map(|topic| (topic.name.0.to_string(), topic.topic_id))
+                .collect();
             let expected = if version >= 13 {
                 vec![(String::new(), id.0), (String::new(), uuid::Uuid::nil())]
             } else {
-                vec![("orders".to_owned(), uuid::Uuid::nil()), ("other".to_owned(), uuid::Uuid::nil())]
+                vec![
+                    ("orders".to_owned(), uuid::Uuid::nil()),
+                    ("other".to_owned(), uuid::Uuid::nil()),
+                ]
             };
             assert_eq!(topics, expected, "version {version}");
-            let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-            let read: Vec<_> = partitions.map(|partition| (partition.index, partition.records.clone().unwrap())).collect();
-            let written: Vec<_> = batches.iter().map(|batch| (batch.partition.0, batch.records.clone())).collect();
+            let partitions = request
+                .topic_data
+                .iter()
+                .flat_map(|topic| &topic.partition_data);
+            let read: Vec<_> = partitions
+                .map(|partition| (partition.index, partition.records.clone().unwrap()))
+                .collect();
+            let written: Vec<_> = batches
+                .iter()
+                .map(|batch| (batch.partition.0, batch.records.clone()))
+                .collect();
             assert_eq!(read, written, "version {version}");
         }
     }
@@ -196,7 +278,12 @@ mod tests {
     fn a_large_batch_is_not_copied() {
         let orders = TopicName::from("orders");
         let records = Bytes::from(vec![9; PIECE_BYTES_MIN]);
-        let batch = ProduceBatch { topic: &orders, topic_id: None, partition: PartitionIndex(0), records: &records };
+        let batch = ProduceBatch {
+            topic: &orders,
+            topic_id: None,
+            partition: PartitionIndex(0),
+            records: &records,
+        };
         let frame = encode_produce(1, &StrBytes::from_static_str("c"), 9, 1, 1, &[batch]).unwrap();
         let mut slices = [std::io::IoSlice::new(&[]); 4];
         assert_eq!(frame.fill(&mut slices), 3);
@@ -206,8 +293,14 @@ mod tests {
     #[test]
     fn an_unsupported_version_is_rejected() {
         for version in [2, 14] {
-            let error = encode_produce(1, &StrBytes::from_static_str("c"), version, 1, 1, &[]).unwrap_err();
-            assert!(error.to_string().contains("only versions 3 to 13 are supported"), "{error}");
+            let error =
+                encode_produce(1, &StrBytes::from_static_str("c"), version, 1, 1, &[]).unwrap_err();
+            assert!(
+                error
+                    .to_string()
+                    .contains("only versions 3 to 13 are supported"),
+                "{error}"
+            );
         }
     }
 }

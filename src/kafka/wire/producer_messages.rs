@@ -1,10 +1,14 @@
-//! Encodes ApiVersions and Metadata requests, and decodes ApiVersions, Metadata and Produce responses into plain types.
+//! Encodes ApiVersions and Metadata requests, and decodes ApiVersions, Metadata and Produce
+//! responses into plain types.
 //!
-//! This keeps the codec crate's structs out of `core`. See also `produce_request` and `producer_id`.
+//! This keeps the codec crate's structs out of `core`. See also `produce_request` and
+//! `producer_id`.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint};
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest, ProduceRequest};
 use kafka_protocol::protocol::{Message, StrBytes};
@@ -67,7 +71,8 @@ pub struct DecodedPartition {
     pub offline: Vec<BrokerId>,
 }
 
-/// Encodes a Metadata request for `topics` (empty: brokers only), creating missing ones where the broker allows it.
+/// Encodes a Metadata request for `topics` (empty: brokers only), creating missing ones where the
+/// broker allows it.
 ///
 /// # Errors
 /// [`WireError::Encode`]
@@ -77,12 +82,17 @@ pub(crate) fn encode_metadata(
     version: i16,
     topics: &[TopicName],
 ) -> Result<BytesMut, WireError> {
-    let topics = topics.iter().map(|name| MetadataRequestTopic::default().with_name(Some(codec_name(name)))).collect();
+    let topics = topics
+        .iter()
+        .map(|name| MetadataRequestTopic::default().with_name(Some(codec_name(name))))
+        .collect();
     encode_request(
         correlation_id,
         client_id,
         version,
-        &MetadataRequest::default().with_topics(Some(topics)).with_allow_auto_topic_creation(true),
+        &MetadataRequest::default()
+            .with_topics(Some(topics))
+            .with_allow_auto_topic_creation(true),
     )
 }
 
@@ -100,9 +110,21 @@ pub fn decode_metadata(frame: Bytes, version: i16) -> Result<DecodedMetadata, Wi
         brokers: response
             .brokers
             .iter()
-            .map(|broker| (BrokerId(broker.node_id.0), HostPort::new(broker.host.as_str(), u16::try_from(broker.port).unwrap_or(0))))
+            .map(|broker| {
+                (
+                    BrokerId(broker.node_id.0),
+                    HostPort::new(
+                        broker.host.as_str(),
+                        u16::try_from(broker.port).unwrap_or(0),
+                    ),
+                )
+            })
             .collect(),
-        topics: response.topics.into_iter().filter_map(convert_topic).collect(),
+        topics: response
+            .topics
+            .into_iter()
+            .filter_map(convert_topic)
+            .collect(),
         throttle_ms: u32::try_from(response.throttle_time_ms).unwrap_or(0),
     })
 }
@@ -118,7 +140,9 @@ fn convert_topic(topic: MetadataResponseTopic) -> Option<DecodedTopic> {
 }
 
 fn convert_partition(partition: &MetadataResponsePartition) -> DecodedPartition {
-    let ids = |nodes: &[kafka_protocol::messages::BrokerId]| nodes.iter().map(|node| BrokerId(node.0)).collect();
+    let ids = |nodes: &[kafka_protocol::messages::BrokerId]| {
+        nodes.iter().map(|node| BrokerId(node.0)).collect()
+    };
     DecodedPartition {
         error: ErrorCode::from_wire(partition.error_code),
         index: PartitionIndex(partition.partition_index),
@@ -143,7 +167,8 @@ fn codec_name(name: &TopicName) -> kafka_protocol::messages::TopicName {
 pub struct DecodedProduce {
     /// One entry per batch.
     pub(crate) partitions: Vec<ProducePartition>,
-    /// The addresses of the leaders named in `partitions` (KIP-951, version 10 and later). Entries without an address are omitted.
+    /// The addresses of the leaders named in `partitions` (KIP-951, version 10 and later). Entries
+    /// without an address are omitted.
     pub(crate) endpoints: Vec<(BrokerId, HostPort)>,
     /// The throttle time in milliseconds.
     pub(crate) throttle_ms: u32,
@@ -164,7 +189,8 @@ pub(crate) struct ProducePartition {
     pub(crate) message: Option<String>,
     /// Offset of the first record.
     pub(crate) base_offset: i64,
-    /// The partition's leader and its epoch as the broker knows them (KIP-951); `None` unless both are given.
+    /// The partition's leader and its epoch as the broker knows them (KIP-951); `None` unless both
+    /// are given.
     pub(crate) leader: Option<(BrokerId, LeaderEpoch)>,
     /// The log start offset, or `None` for -1.
     pub(crate) log_start_offset: Option<i64>,
@@ -178,7 +204,11 @@ pub fn decode_produce(frame: Bytes, version: i16) -> Result<DecodedProduce, Wire
     let response = decode_response::<ProduceRequest>(frame, version)?;
     let mut decoded = DecodedProduce {
         partitions: Vec::new(),
-        endpoints: response.node_endpoints.iter().filter_map(endpoint).collect(),
+        endpoints: response
+            .node_endpoints
+            .iter()
+            .filter_map(endpoint)
+            .collect(),
         throttle_ms: u32::try_from(response.throttle_time_ms).unwrap_or(0),
     };
     for topic in response.responses {
@@ -200,11 +230,19 @@ pub fn decode_produce(frame: Bytes, version: i16) -> Result<DecodedProduce, Wire
 
 fn endpoint(endpoint: &NodeEndpoint) -> Option<(BrokerId, HostPort)> {
     let port = u16::try_from(endpoint.port).ok()?;
-    (!endpoint.host.is_empty()).then(|| (BrokerId(endpoint.node_id.0), HostPort::new(endpoint.host.as_str(), port)))
+    (!endpoint.host.is_empty()).then(|| {
+        (
+            BrokerId(endpoint.node_id.0),
+            HostPort::new(endpoint.host.as_str(), port),
+        )
+    })
 }
 
 fn leader_hint(leader: &LeaderIdAndEpoch) -> Option<(BrokerId, LeaderEpoch)> {
-    (leader.leader_id.0 != -1 && leader.leader_epoch != -1).then_some((BrokerId(leader.leader_id.0), LeaderEpoch(leader.leader_epoch)))
+    (leader.leader_id.0 != -1 && leader.leader_epoch != -1).then_some((
+        BrokerId(leader.leader_id.0),
+        LeaderEpoch(leader.leader_epoch),
+    ))
 }
 
 /// The highest ApiVersions version that this client supports. Every connection tries it first.
@@ -214,7 +252,11 @@ pub(crate) const API_VERSIONS_VERSION_MAX: i16 = <ApiVersionsRequest as Message>
 ///
 /// # Errors
 /// [`WireError::Encode`]
-pub(crate) fn encode_api_versions(correlation_id: i32, client_id: &StrBytes, version: i16) -> Result<BytesMut, WireError> {
+pub(crate) fn encode_api_versions(
+    correlation_id: i32,
+    client_id: &StrBytes,
+    version: i16,
+) -> Result<BytesMut, WireError> {
     let mut request = ApiVersionsRequest::default();
     if version >= 3 {
         request = request
@@ -243,14 +285,18 @@ pub enum DecodedApiVersions {
     Refused(ErrorCode),
 }
 
-/// Decodes an ApiVersions response. A broker that does not support the requested version responds in version 0 with UNSUPPORTED_VERSION.
+/// Decodes an ApiVersions response. A broker that does not support the requested version responds
+/// in version 0 with UNSUPPORTED_VERSION.
 ///
 /// # Errors
 /// [`WireError::Decode`]
 pub fn decode_api_versions(frame: Bytes, version: i16) -> Result<DecodedApiVersions, WireError> {
-    let error_code = frame.get(4..6).map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
+    let error_code = frame
+        .get(4..6)
+        .map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
     let unsupported = ErrorCode::from_wire(error_code) == Some(ErrorCode::UNSUPPORTED_VERSION);
-    let response = decode_response::<ApiVersionsRequest>(frame, if unsupported { 0 } else { version })?;
+    let response =
+        decode_response::<ApiVersionsRequest>(frame, if unsupported { 0 } else { version })?;
     Ok(match ErrorCode::from_wire(response.error_code) {
         None => DecodedApiVersions::Versions {
             versions: BrokerVersions::from_response(&response),
@@ -261,7 +307,8 @@ pub fn decode_api_versions(frame: Bytes, version: i16) -> Result<DecodedApiVersi
             },
         },
         Some(ErrorCode::UNSUPPORTED_VERSION) if version > 0 => {
-            let listed = BrokerVersions::from_response(&response).highest_common::<ApiVersionsRequest>();
+            let listed =
+                BrokerVersions::from_response(&response).highest_common::<ApiVersionsRequest>();
             DecodedApiVersions::AskAgain(listed.filter(|listed| *listed < version).unwrap_or(0))
         }
         Some(code) => DecodedApiVersions::Refused(code),

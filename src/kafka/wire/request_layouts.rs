@@ -1,9 +1,11 @@
-//! The layouts of the requests that the proxy needs only to rename them or to respond with an error; see `layouts`.
+//! The layouts of the requests that the proxy needs only to rename them or to respond with an
+//! error; see `layouts`.
 
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::validate::FieldKind::{
-    Array, Bytes, ChangedResource, Fixed, Group, Name, Optional, Pattern, Resource, Struct, Text, TopicId, TransactionalId,
+    Array, Bytes, ChangedResource, Fixed, Group, Name, Optional, Pattern, Resource, Struct, Text,
+    TopicId, TransactionalId,
 };
 use crate::kafka::wire::validate::{Field, FieldKind, since, within};
 
@@ -49,7 +51,11 @@ const INDEXES_BY_ID: FieldKind = Array(&Struct(&[since(0, TopicId), since(0, IND
 const NAMED_BYTES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Bytes)]));
 
 /// Index, leader epoch and timestamp.
-const TIMESTAMPS: FieldKind = Array(&Struct(&[since(0, Fixed(4)), since(4, Fixed(4)), since(0, Fixed(8))]));
+const TIMESTAMPS: FieldKind = Array(&Struct(&[
+    since(0, Fixed(4)),
+    since(4, Fixed(4)),
+    since(0, Fixed(8)),
+]));
 
 const LIST_OFFSETS: &[Field] = &[
     since(0, Fixed(4)), // replica id
@@ -59,7 +65,10 @@ const LIST_OFFSETS: &[Field] = &[
 ];
 
 /// Partitions of 12 bytes each: an index, and either two epochs or an offset.
-const TOPICS_WITH_POSITIONS: FieldKind = Array(&Struct(&[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(12))])))]));
+const TOPICS_WITH_POSITIONS: FieldKind = Array(&Struct(&[
+    since(0, Name),
+    since(0, Array(&Struct(&[since(0, Fixed(12))]))),
+]));
 
 const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[
     since(3, Fixed(4)), // replica id
@@ -117,8 +126,11 @@ const HEARTBEAT: &[Field] = &[
 
 const LEAVE_GROUP: &[Field] = &[
     since(0, Group),
-    within(0, 2, Text),                                                          // member id
-    since(3, Array(&Struct(&[since(3, Text), since(3, Text), since(5, Text)]))), // members: id, instance id, reason
+    within(0, 2, Text), // member id
+    since(
+        3,
+        Array(&Struct(&[since(3, Text), since(3, Text), since(5, Text)])),
+    ), // members: id, instance id, reason
 ];
 
 const CONSUMER_GROUP_HEARTBEAT: &[Field] = &[
@@ -144,10 +156,16 @@ const SHARE_GROUP_HEARTBEAT: &[Field] = &[
 ];
 
 /// First and last offset, and the types of acknowledgement.
-const ACKNOWLEDGEMENTS: FieldKind = Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
+const ACKNOWLEDGEMENTS: FieldKind =
+    Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
 
-const ACKNOWLEDGED_TOPICS: FieldKind =
-    Array(&Struct(&[since(0, TopicId), since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])))]));
+const ACKNOWLEDGED_TOPICS: FieldKind = Array(&Struct(&[
+    since(0, TopicId),
+    since(
+        0,
+        Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])),
+    ),
+]));
 
 const SHARE_FETCH: &[Field] = &[
     since(0, Group),
@@ -172,7 +190,14 @@ const INIT_PRODUCER_ID: &[Field] = &[
 ];
 
 const ADD_PARTITIONS_TO_TXN: &[Field] = &[
-    since(4, Array(&Struct(&[since(4, TransactionalId), since(4, Fixed(11)), since(4, NAMED_INDEXES)]))), // only brokers send these
+    since(
+        4,
+        Array(&Struct(&[
+            since(4, TransactionalId),
+            since(4, Fixed(11)),
+            since(4, NAMED_INDEXES),
+        ])),
+    ), // only brokers send these
     within(0, 3, TransactionalId),
     within(0, 3, Fixed(10)), // producer id and epoch
     within(0, 3, NAMED_INDEXES),
@@ -185,7 +210,11 @@ const ADD_OFFSETS_TO_TXN: &[Field] = &[
 ];
 
 /// Index, offset, leader epoch and metadata.
-const OFFSETS: FieldKind = Array(&Struct(&[since(0, Fixed(12)), since(2, Fixed(4)), since(0, Text)]));
+const OFFSETS: FieldKind = Array(&Struct(&[
+    since(0, Fixed(12)),
+    since(2, Fixed(4)),
+    since(0, Text),
+]));
 
 const TXN_OFFSET_COMMIT: &[Field] = &[
     since(0, TransactionalId),
@@ -194,7 +223,14 @@ const TXN_OFFSET_COMMIT: &[Field] = &[
     since(3, Fixed(4)),  // generation
     since(3, Text),      // member id
     since(3, Text),      // group instance id
-    since(0, Array(&Struct(&[within(0, 5, Name), since(6, TopicId), since(0, OFFSETS)]))),
+    since(
+        0,
+        Array(&Struct(&[
+            within(0, 5, Name),
+            since(6, TopicId),
+            since(0, OFFSETS),
+        ])),
+    ),
 ];
 
 const END_TXN: &[Field] = &[
@@ -213,7 +249,7 @@ const CONFIGS: FieldKind = Array(&Struct(&[since(0, Text), since(0, Text)]));
 
 const NEW_TOPICS: &[Field] = &[
     since(0, Name),
-    since(0, Fixed(6)),                                                 // partitions, replication factor
+    since(0, Fixed(6)), // partitions, replication factor
     since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, INDEXES)]))), // assignments
     since(0, CONFIGS),
 ];
@@ -221,27 +257,60 @@ const NEW_TOPICS: &[Field] = &[
 /// Each of the next four ends with its timeout, and two with `validate only`.
 const CREATE_TOPICS: &[Field] = &[since(0, Array(&Struct(NEW_TOPICS))), since(0, Fixed(5))];
 
-const DELETE_TOPICS: &[Field] =
-    &[since(6, Array(&Struct(&[since(6, Name), since(6, TopicId)]))), within(0, 5, Array(&Name)), since(0, Fixed(4))];
+const DELETE_TOPICS: &[Field] = &[
+    since(6, Array(&Struct(&[since(6, Name), since(6, TopicId)]))),
+    within(0, 5, Array(&Name)),
+    since(0, Fixed(4)),
+];
 
 const DELETE_RECORDS: &[Field] = &[since(0, TOPICS_WITH_POSITIONS), since(0, Fixed(4))];
 
-const CREATE_PARTITIONS: &[Field] =
-    &[since(0, Array(&Struct(&[since(0, Name), since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, INDEXES)])))]))), since(0, Fixed(5))];
+const CREATE_PARTITIONS: &[Field] = &[
+    since(
+        0,
+        Array(&Struct(&[
+            since(0, Name),
+            since(0, Fixed(4)),
+            since(0, Array(&Struct(&[since(0, INDEXES)]))),
+        ])),
+    ),
+    since(0, Fixed(5)),
+];
 
 const DESCRIBE_CONFIGS: &[Field] = &[
-    since(0, Array(&Struct(&[since(0, Resource), since(0, Array(&Text))]))),
+    since(
+        0,
+        Array(&Struct(&[since(0, Resource), since(0, Array(&Text))])),
+    ),
     since(1, Fixed(1)), // include synonyms
     since(3, Fixed(1)), // include documentation
 ];
 
 /// Name, operation and value.
-const CONFIG_CHANGES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Fixed(1)), since(0, Text)]));
+const CONFIG_CHANGES: FieldKind = Array(&Struct(&[
+    since(0, Text),
+    since(0, Fixed(1)),
+    since(0, Text),
+]));
 
-const INCREMENTAL_ALTER_CONFIGS: &[Field] =
-    &[since(0, Array(&Struct(&[since(0, ChangedResource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];
+const INCREMENTAL_ALTER_CONFIGS: &[Field] = &[
+    since(
+        0,
+        Array(&Struct(&[
+            since(0, ChangedResource),
+            since(0, CONFIG_CHANGES),
+        ])),
+    ),
+    since(0, Fixed(1)),
+];
 
-const ALTER_CONFIGS: &[Field] = &[since(0, Array(&Struct(&[since(0, ChangedResource), since(0, CONFIGS)]))), since(0, Fixed(1))];
+const ALTER_CONFIGS: &[Field] = &[
+    since(
+        0,
+        Array(&Struct(&[since(0, ChangedResource), since(0, CONFIGS)])),
+    ),
+    since(0, Fixed(1)),
+];
 
 const DESCRIBE_TOPIC_PARTITIONS: &[Field] = &[
     since(0, Array(&Struct(&[since(0, Name)]))),

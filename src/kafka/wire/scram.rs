@@ -17,7 +17,13 @@ impl ScramHash {
             Self::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
         };
         let mut salted = vec![0; self.algorithm().digest_algorithm().output_len()];
-        pbkdf2::derive(derivation, iterations, salt, password.as_bytes(), &mut salted);
+        pbkdf2::derive(
+            derivation,
+            iterations,
+            salt,
+            password.as_bytes(),
+            &mut salted,
+        );
         salted
     }
 
@@ -44,14 +50,22 @@ impl ScramKeys {
         let client = hmac::sign(&salted, b"Client Key");
         Self {
             client,
-            stored: hmac::Key::new(algorithm, digest::digest(algorithm.digest_algorithm(), client.as_ref()).as_ref()),
+            stored: hmac::Key::new(
+                algorithm,
+                digest::digest(algorithm.digest_algorithm(), client.as_ref()).as_ref(),
+            ),
             server: hmac::Key::new(algorithm, hmac::sign(&salted, b"Server Key").as_ref()),
         }
     }
 
     pub(crate) fn client_proof(&self, auth_message: &str) -> Vec<u8> {
         let signature = hmac::sign(&self.stored, auth_message.as_bytes());
-        self.client.as_ref().iter().zip(signature.as_ref()).map(|(key, byte)| key ^ byte).collect()
+        self.client
+            .as_ref()
+            .iter()
+            .zip(signature.as_ref())
+            .map(|(key, byte)| key ^ byte)
+            .collect()
     }
 
     pub(crate) fn server_signature(&self, auth_message: &str) -> hmac::Tag {

@@ -1,4 +1,5 @@
-//! The header on the records that steps write. The audit does not charge them to a producer, and a flow expects no output for them.
+//! The header on the records that steps write. The audit does not charge them to a producer, and a
+//! flow expects no output for them.
 
 use super::headers::Headers;
 
@@ -21,6 +22,8 @@ impl StepMarker {
 
     pub(crate) fn of(headers: Headers<'_>) -> Option<Self> {
         let value = headers.get(STEP_HEADER)?;
-        [Self::Poison, Self::Resent].into_iter().find(|marker| marker.value() == value)
+        [Self::Poison, Self::Resent]
+            .into_iter()
+            .find(|marker| marker.value() == value)
     }
 }

@@ -1,7 +1,10 @@
-//! Checks the layouts against the codec crate: both must consume every byte of frames generated from the layouts.
+//! Checks the layouts against the codec crate: both must consume every byte of frames generated
+//! from the layouts.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::{ApiKey, DescribeTopicPartitionsRequest, MetadataRequest, ResponseHeader};
+use kafka_protocol::messages::{
+    ApiKey, DescribeTopicPartitionsRequest, MetadataRequest, ResponseHeader,
+};
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
 use proptest::prelude::*;
 use rand::{Rng, RngExt, SeedableRng};
@@ -21,7 +24,10 @@ struct Generator {
 impl Generator {
     fn fields(&mut self, fields: &[Field]) {
         let is_present = |field: &&Field| (field.since..=field.until).contains(&self.version);
-        let (tagged, plain): (Vec<_>, Vec<_>) = fields.iter().filter(is_present).partition(|field| field.tag.is_some());
+        let (tagged, plain): (Vec<_>, Vec<_>) = fields
+            .iter()
+            .filter(is_present)
+            .partition(|field| field.tag.is_some());
         for field in plain {
             self.value(&field.kind);
         }
@@ -55,7 +61,12 @@ impl Generator {
             }
             FieldKind::TopicId => self.value(&FieldKind::Fixed(16)),
             FieldKind::Code => self.value(&FieldKind::Fixed(2)),
-            FieldKind::Text | FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
+            FieldKind::Text
+            | FieldKind::Name
+            | FieldKind::Group
+            | FieldKind::TransactionalId
+            | FieldKind::Pattern
+            | FieldKind::Message => {
                 let length = self.random.random_range(0..6);
                 self.length(length, 2);
                 self.bytes.put_bytes(b'x', length);
@@ -86,7 +97,11 @@ impl Generator {
 
     /// `plain_bytes` is its width in versions that are not flexible.
     fn length(&mut self, length: usize, plain_bytes: usize) {
-        if self.is_flexible { self.varint(length + 1) } else { self.bytes.put_uint(length as u64, plain_bytes) }
+        if self.is_flexible {
+            self.varint(length + 1)
+        } else {
+            self.bytes.put_uint(length as u64, plain_bytes)
+        }
     }
 
     fn varint(&mut self, value: usize) {
@@ -96,7 +111,12 @@ impl Generator {
 
 fn generate<R: Request>(version: i16, seed: u64) -> Bytes {
     let api = ApiKey::try_from(R::KEY).unwrap();
-    let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
+    let mut generator = Generator {
+        bytes: BytesMut::new(),
+        random: ChaCha8Rng::seed_from_u64(seed),
+        version,
+        is_flexible: false,
+    };
     generator.is_flexible = R::Response::header_version(version) > 0;
     generator.fields(&[since(0, FieldKind::Fixed(4))]);
     generator.is_flexible = is_flexible(api, version);
@@ -110,13 +130,21 @@ fn check_response_layout<R: Request>(seed: u64) {
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
         let frame = generate::<R>(version, seed);
         let header_version = R::Response::header_version(version);
-        decode_response::<R>(frame.clone(), version).unwrap_or_else(|error| panic!("{error}: {frame:?}"));
+        decode_response::<R>(frame.clone(), version)
+            .unwrap_or_else(|error| panic!("{error}: {frame:?}"));
         let mut rest = frame.clone();
         ResponseHeader::decode(&mut rest, header_version).unwrap();
         R::Response::decode(&mut rest, version).unwrap();
-        assert!(rest.is_empty(), "{api:?} {version}: the codec leaves {} bytes", rest.len());
+        assert!(
+            rest.is_empty(),
+            "{api:?} {version}: the codec leaves {} bytes",
+            rest.len()
+        );
         for cut in 0..frame.len() {
-            assert!(check(&frame[..cut], api, version, header_version).is_err(), "{api:?} {version}: cut at {cut} of {frame:?}");
+            assert!(
+                check(&frame[..cut], api, version, header_version).is_err(),
+                "{api:?} {version}: cut at {cut} of {frame:?}"
+            );
         }
     }
 }
@@ -126,7 +154,12 @@ fn check_request_layout<R: Request>(seed: u64) {
     let api = ApiKey::try_from(R::KEY).unwrap();
     let layout = super::proxy_layouts::request_layout_of(api).unwrap();
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
-        let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
+        let mut generator = Generator {
+            bytes: BytesMut::new(),
+            random: ChaCha8Rng::seed_from_u64(seed),
+            version,
+            is_flexible: false,
+        };
         generator.fields(&[since(0, FieldKind::Fixed(8)), since(0, FieldKind::Text)]);
         generator.is_flexible = R::header_version(version) > 1;
         generator.fields(&[]);
@@ -134,9 +167,16 @@ fn check_request_layout<R: Request>(seed: u64) {
         let frame = generator.bytes.freeze();
         let mut body = super::frame::request_body(&frame, api, version).unwrap();
         R::decode(&mut body, version).unwrap_or_else(|error| panic!("{api:?} {version}: {error}"));
-        assert!(body.is_empty(), "{api:?} {version}: the codec leaves {} bytes", body.len());
+        assert!(
+            body.is_empty(),
+            "{api:?} {version}: the codec leaves {} bytes",
+            body.len()
+        );
         for cut in 0..frame.len() {
-            assert!(super::frame::request_body(&frame.slice(..cut), api, version).is_err(), "{api:?} {version}: cut at {cut}");
+            assert!(
+                super::frame::request_body(&frame.slice(..cut), api, version).is_err(),
+                "{api:?} {version}: cut at {cut}"
+            );
         }
     }
 }
@@ -206,25 +246,56 @@ proptest! {
 #[test]
 fn a_nullable_structure_needs_a_valid_presence_byte() {
     let decode = |marker: u8| {
-        let frame = [0, 0, 0, 1, 0, 0, 0, 0, 0, 1, marker, 2, b'x', 0, 0, 0, 3, 0, 0];
+        let frame = [
+            0, 0, 0, 1, 0, 0, 0, 0, 0, 1, marker, 2, b'x', 0, 0, 0, 3, 0, 0,
+        ];
         decode_response::<DescribeTopicPartitionsRequest>(Bytes::copy_from_slice(&frame), 0)
     };
     assert_eq!(decode(1).unwrap().next_cursor.unwrap().partition_index, 3);
     let error = decode(2).unwrap_err();
-    assert!(error.to_string().contains("invalid marker byte 2, expected 1 (present) or 255 (null)"), "{error}");
+    assert!(
+        error
+            .to_string()
+            .contains("invalid marker byte 2, expected 1 (present) or 255 (null)"),
+        "{error}"
+    );
 }
 
 #[test]
 fn a_count_beyond_the_available_bytes_is_rejected() {
     let rows: [(i16, &[u8], &str); 5] = [
-        (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3], "an array declares 2147483647 elements, but only 3 bytes remain"),
-        (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x80, 0, 0, 0], "an array of length -2147483648"),
-        (12, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f], "an array declares 4294967294 elements, but only 0 bytes remain"),
-        (12, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f], "a number of more than 32 bits"),
-        (12, &[0, 0, 0, 1, 1, 9, 0x20, 0], "a tagged field declares 32 bytes, but only 1 remain"),
+        (
+            8,
+            &[0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3],
+            "an array declares 2147483647 elements, but only 3 bytes remain",
+        ),
+        (
+            8,
+            &[0, 0, 0, 1, 0, 0, 0, 0, 0x80, 0, 0, 0],
+            "an array of length -2147483648",
+        ),
+        (
+            12,
+            &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f],
+            "an array declares 4294967294 elements, but only 0 bytes remain",
+        ),
+        (
+            12,
+            &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f],
+            "a number of more than 32 bits",
+        ),
+        (
+            12,
+            &[0, 0, 0, 1, 1, 9, 0x20, 0],
+            "a tagged field declares 32 bytes, but only 1 remain",
+        ),
     ];
     for (version, frame, expected) in rows {
-        let error = decode_response::<MetadataRequest>(Bytes::copy_from_slice(frame), version).unwrap_err();
-        assert!(matches!(&error, WireError::Decode { reason, .. } if reason == expected), "{error}");
+        let error =
+            decode_response::<MetadataRequest>(Bytes::copy_from_slice(frame), version).unwrap_err();
+        assert!(
+            matches!(&error, WireError::Decode { reason, .. } if reason == expected),
+            "{error}"
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Validates a request or response against its layout before it is decoded.
 //!
-//! The codec crate allocates by declared array counts, so a 30-byte frame that claims two billion partitions would abort the process. Every
-//! count and length is therefore checked against the available bytes first, which keeps allocation proportional to the frame size.
+//! The codec crate allocates by declared array counts, so a 30-byte frame that claims two billion
+//! partitions would abort the process. Every count and length is therefore checked against the
+//! available bytes first, which keeps allocation proportional to the frame size.
 
 use std::ops::Range;
 
@@ -10,7 +11,8 @@ use kafka_protocol::messages::ApiKey;
 use crate::kafka::wire::layouts::layout_of;
 use crate::kafka::wire::proxy_layouts::request_layout_of;
 
-/// A decoded element can be a hundred times larger than its bytes. No client names this many topics and partitions in one request.
+/// A decoded element can be a hundred times larger than its bytes. No client names this many topics
+/// and partitions in one request.
 const REQUEST_ELEMENTS_MAX: usize = 500_000;
 
 /// One field or run of fields.
@@ -31,7 +33,8 @@ pub(crate) enum FieldKind {
     Text,
     /// A string that names a topic. In a response, it can also name a group or a transactional ID.
     Name,
-    /// A string in a request that names a group or the key of a coordinator. Kafka accepts an empty one.
+    /// A string in a request that names a group or the key of a coordinator. Kafka accepts an empty
+    /// one.
     Group,
     /// A string in a request. An empty one names nothing.
     TransactionalId,
@@ -62,11 +65,21 @@ pub(super) const fn since(since: i16, kind: FieldKind) -> Field {
 
 /// A field of these versions.
 pub(super) const fn within(since: i16, until: i16, kind: FieldKind) -> Field {
-    Field { since, until, tag: None, kind }
+    Field {
+        since,
+        until,
+        tag: None,
+        kind,
+    }
 }
 
 pub(super) const fn tagged(tag: u32, since: i16, kind: FieldKind) -> Field {
-    Field { since, until: i16::MAX, tag: Some(tag), kind }
+    Field {
+        since,
+        until: i16::MAX,
+        tag: Some(tag),
+        kind,
+    }
 }
 
 /// Whether the request and the response have compact lengths and tagged fields (KIP-482).
@@ -74,7 +87,12 @@ pub(crate) fn is_flexible(api: ApiKey, version: i16) -> bool {
     api.request_header_version(version) > 1
 }
 
-pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
+pub(super) fn check(
+    frame: &[u8],
+    api: ApiKey,
+    version: i16,
+    header_version: i16,
+) -> Result<(), String> {
     Validator::new(frame, version, None).response(api, header_version)
 }
 
@@ -83,7 +101,8 @@ pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<u
     Validator::new(frame, version, None).request(api)
 }
 
-/// The location of a field that names a resource, or that has the error for one. Null names are excluded.
+/// The location of a field that names a resource, or that has the error for one. Null names are
+/// excluded.
 #[derive(Clone, Debug)]
 pub(crate) struct Span {
     pub(crate) kind: &'static FieldKind,
@@ -98,13 +117,17 @@ pub(crate) struct Span {
 /// The spans of a request frame without its length prefix, in order.
 pub(crate) fn request_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
-    validator.request(api).map(|_| validator.spans.unwrap_or_default())
+    validator
+        .request(api)
+        .map(|_| validator.spans.unwrap_or_default())
 }
 
 /// The same for a response.
 pub(crate) fn response_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
-    validator.response(api, api.response_header_version(version)).map(|()| validator.spans.unwrap_or_default())
+    validator
+        .response(api, api.response_header_version(version))
+        .map(|()| validator.spans.unwrap_or_default())
 }
 
 struct Validator<'a> {
@@ -119,7 +142,14 @@ struct Validator<'a> {
 
 impl<'a> Validator<'a> {
     fn new(frame: &'a [u8], version: i16, spans: Option<Vec<Span>>) -> Self {
-        Self { rest: frame, version, is_flexible: false, elements_left: usize::MAX, frame_bytes: frame.len(), spans }
+        Self {
+            rest: frame,
+            version,
+            is_flexible: false,
+            elements_left: usize::MAX,
+            frame_bytes: frame.len(),
+            spans,
+        }
     }
 
     fn response(&mut self, api: ApiKey, header_version: i16) -> Result<(), String> {
@@ -148,17 +178,30 @@ impl<'a> Validator<'a> {
     }
 
     /// Reads the value of a field that began at `start`.
-    fn span(&mut self, kind: &'static FieldKind, start: usize, what: &str, bytes: usize) -> Result<(), String> {
+    fn span(
+        &mut self,
+        kind: &'static FieldKind,
+        start: usize,
+        what: &str,
+        bytes: usize,
+    ) -> Result<(), String> {
         self.skip(what, bytes)?;
         let end = self.position();
         if let Some(spans) = &mut self.spans {
-            spans.push(Span { kind, field: start..end, value: end - bytes..end, parent: 0..0, is_compact: self.is_flexible });
+            spans.push(Span {
+                kind,
+                field: start..end,
+                value: end - bytes..end,
+                parent: 0..0,
+                is_compact: self.is_flexible,
+            });
         }
         Ok(())
     }
 
     fn text_span(&mut self, kind: &'static FieldKind, start: usize) -> Result<(), String> {
-        self.text_bytes()?.map_or(Ok(()), |bytes| self.span(kind, start, "string", bytes))
+        self.text_bytes()?
+            .map_or(Ok(()), |bytes| self.span(kind, start, "string", bytes))
     }
 
     fn fields(&mut self, fields: &'static [Field]) -> Result<(), String> {
@@ -166,7 +209,11 @@ impl<'a> Validator<'a> {
         let start = self.position();
         let earlier_spans = self.spans.as_ref().map_or(0, Vec::len);
         let is_present = |field: &&Field| (field.since..=field.until).contains(&version);
-        for field in fields.iter().filter(is_present).filter(|field| field.tag.is_none()) {
+        for field in fields
+            .iter()
+            .filter(is_present)
+            .filter(|field| field.tag.is_none())
+        {
             self.value(&field.kind)?;
         }
         if self.is_flexible {
@@ -174,7 +221,10 @@ impl<'a> Validator<'a> {
         }
         let end = self.position();
         if let Some(spans) = &mut self.spans {
-            for span in spans[earlier_spans..].iter_mut().filter(|span| span.parent.is_empty()) {
+            for span in spans[earlier_spans..]
+                .iter_mut()
+                .filter(|span| span.parent.is_empty())
+            {
                 span.parent = start..end;
             }
         }
@@ -187,13 +237,21 @@ impl<'a> Validator<'a> {
         for _ in 0..count {
             let tag = self.varint()?;
             let bytes = self.varint()? as usize;
-            let known = fields.iter().find(|field| field.tag == Some(tag) && (field.since..=field.until).contains(&self.version));
-            let (value, after) = self.rest.split_at_checked(bytes).ok_or_else(|| self.truncated("tagged field", bytes))?;
+            let known = fields.iter().find(|field| {
+                field.tag == Some(tag) && (field.since..=field.until).contains(&self.version)
+            });
+            let (value, after) = self
+                .rest
+                .split_at_checked(bytes)
+                .ok_or_else(|| self.truncated("tagged field", bytes))?;
             if let Some(field) = known {
                 self.rest = value;
                 self.value(&field.kind)?;
                 if !self.rest.is_empty() {
-                    return Err(format!("tagged field {tag} declares {bytes} bytes, {} more than its value uses", self.rest.len()));
+                    return Err(format!(
+                        "tagged field {tag} declares {bytes} bytes, {} more than its value uses",
+                        self.rest.len()
+                    ));
                 }
             }
             self.rest = after;
@@ -205,11 +263,17 @@ impl<'a> Validator<'a> {
         let start = self.position();
         match kind {
             FieldKind::Fixed(bytes) => self.skip("field", *bytes),
-            FieldKind::Text => self.text_bytes()?.map_or(Ok(()), |bytes| self.skip("string", bytes)),
-            FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
-                self.text_span(kind, start)
-            }
-            FieldKind::Resource | FieldKind::ChangedResource => self.skip("field", 1).and_then(|()| self.text_span(kind, start)),
+            FieldKind::Text => self
+                .text_bytes()?
+                .map_or(Ok(()), |bytes| self.skip("string", bytes)),
+            FieldKind::Name
+            | FieldKind::Group
+            | FieldKind::TransactionalId
+            | FieldKind::Pattern
+            | FieldKind::Message => self.text_span(kind, start),
+            FieldKind::Resource | FieldKind::ChangedResource => self
+                .skip("field", 1)
+                .and_then(|()| self.text_span(kind, start)),
             FieldKind::TopicId => self.span(kind, start, "field", 16),
             FieldKind::Code => self.span(kind, start, "field", 2),
             // Bytes have the same length prefix as an array.
@@ -219,18 +283,25 @@ impl<'a> Validator<'a> {
             FieldKind::Optional(fields) => match self.take()? {
                 [1] => self.fields(fields),
                 [0xff] => Ok(()),
-                [byte] => Err(format!("invalid marker byte {byte}, expected 1 (present) or 255 (null)")),
+                [byte] => Err(format!(
+                    "invalid marker byte {byte}, expected 1 (present) or 255 (null)"
+                )),
             },
         }
     }
 
     fn array(&mut self, element: &'static FieldKind) -> Result<(), String> {
-        let Some(count) = self.count()? else { return Ok(()) };
+        let Some(count) = self.count()? else {
+            return Ok(());
+        };
         if let FieldKind::Fixed(bytes) = element {
             return self.skip("array", count.saturating_mul(*bytes));
         }
         if count > self.rest.len() {
-            return Err(format!("an array declares {count} elements, but only {} bytes remain", self.rest.len()));
+            return Err(format!(
+                "an array declares {count} elements, but only {} bytes remain",
+                self.rest.len()
+            ));
         }
         self.count_elements(count)?;
         for _ in 0..count {
@@ -241,7 +312,10 @@ impl<'a> Validator<'a> {
 
     fn count_elements(&mut self, elements: usize) -> Result<(), String> {
         let too_many = || format!("the request has more than {REQUEST_ELEMENTS_MAX} elements");
-        self.elements_left = self.elements_left.checked_sub(elements).ok_or_else(too_many)?;
+        self.elements_left = self
+            .elements_left
+            .checked_sub(elements)
+            .ok_or_else(too_many)?;
         Ok(())
     }
 
@@ -252,7 +326,9 @@ impl<'a> Validator<'a> {
         }
         match i16::from_be_bytes(self.take()?) {
             -1 => Ok(None),
-            length => usize::try_from(length).map(Some).map_err(|_| format!("a string of length {length}")),
+            length => usize::try_from(length)
+                .map(Some)
+                .map_err(|_| format!("a string of length {length}")),
         }
     }
 
@@ -263,7 +339,9 @@ impl<'a> Validator<'a> {
         }
         match i32::from_be_bytes(self.take()?) {
             -1 => Ok(None),
-            count => usize::try_from(count).map(Some).map_err(|_| format!("an array of length {count}")),
+            count => usize::try_from(count)
+                .map(Some)
+                .map_err(|_| format!("an array of length {count}")),
         }
     }
 
@@ -272,18 +350,27 @@ impl<'a> Validator<'a> {
     }
 
     fn take<const BYTES: usize>(&mut self) -> Result<[u8; BYTES], String> {
-        let (taken, rest) = self.rest.split_first_chunk().ok_or_else(|| self.truncated("number", BYTES))?;
+        let (taken, rest) = self
+            .rest
+            .split_first_chunk()
+            .ok_or_else(|| self.truncated("number", BYTES))?;
         self.rest = rest;
         Ok(*taken)
     }
 
     fn skip(&mut self, what: &str, bytes: usize) -> Result<(), String> {
-        self.rest = self.rest.get(bytes..).ok_or_else(|| self.truncated(what, bytes))?;
+        self.rest = self
+            .rest
+            .get(bytes..)
+            .ok_or_else(|| self.truncated(what, bytes))?;
         Ok(())
     }
 
     fn truncated(&self, what: &str, bytes: usize) -> String {
-        format!("a {what} declares {bytes} bytes, but only {} remain", self.rest.len())
+        format!(
+            "a {what} declares {bytes} bytes, but only {} remain",
+            self.rest.len()
+        )
     }
 }
 

@@ -1,6 +1,8 @@
-//! Keeps a [`Metadata`] current: reads all znodes once per session, then those that a persistent watch reports (ZooKeeper 3.6 or later).
+//! Keeps a [`Metadata`] current: reads all znodes once per session, then those that a persistent
+//! watch reports (ZooKeeper 3.6 or later).
 //!
-//! A notification has no content. Of several writes to one znode within a round trip, only the last is therefore seen.
+//! A notification has no content. Of several writes to one znode within a round trip, only the last
+//! is therefore seen.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -38,27 +40,53 @@ pub(crate) struct ZnodeScope {
 
 impl ZnodeScope {
     pub(super) fn includes(&self, path: &ZnodePath) -> bool {
-        let has = |topic: &TopicName| self.topics.as_ref().is_none_or(|topics| topics.contains(topic));
+        let has = |topic: &TopicName| {
+            self.topics
+                .as_ref()
+                .is_none_or(|topics| topics.contains(topic))
+        };
         match path {
-            ZnodePath::ClusterId | ZnodePath::Controller | ZnodePath::ControllerEpoch | ZnodePath::Broker(_) => true,
-            ZnodePath::Topic(topic) | ZnodePath::State(topic, _) | ZnodePath::Deletion(topic) => has(topic),
-            ZnodePath::Config(ConfigResource { kind: ConfigKind::Topic, name }) => self.configs && has(&name.as_str().into()),
+            ZnodePath::ClusterId
+            | ZnodePath::Controller
+            | ZnodePath::ControllerEpoch
+            | ZnodePath::Broker(_) => true,
+            ZnodePath::Topic(topic) | ZnodePath::State(topic, _) | ZnodePath::Deletion(topic) => {
+                has(topic)
+            }
+            ZnodePath::Config(ConfigResource {
+                kind: ConfigKind::Topic,
+                name,
+            }) => self.configs && has(&name.as_str().into()),
             ZnodePath::Config(_) => self.configs,
         }
     }
 }
 
-/// Calls `observe` with the first reading, after every change, and after every failure. Runs until it is dropped.
-pub(crate) async fn follow(ensemble: Ensemble, scope: ZnodeScope, mut observe: impl FnMut(Result<&Metadata, ReadError>)) {
+/// Calls `observe` with the first reading, after every change, and after every failure. Runs until
+/// it is dropped.
+pub(crate) async fn follow(
+    ensemble: Ensemble,
+    scope: ZnodeScope,
+    mut observe: impl FnMut(Result<&Metadata, ReadError>),
+) {
     loop {
         let Err(error) = session(&ensemble, &scope, &mut observe).await;
-        let is_transient = matches!(error, ReadError::Unreachable(_) | ReadError::NoQuorum | ReadError::Disconnected);
+        let is_transient = matches!(
+            error,
+            ReadError::Unreachable(_) | ReadError::NoQuorum | ReadError::Disconnected
+        );
         observe(Err(error));
-        sleep(if is_transient { RECONNECT_AFTER } else { RETRY_AFTER }).await;
+        sleep(if is_transient {
+            RECONNECT_AFTER
+        } else {
+            RETRY_AFTER
+        })
+        .await;
     }
 }
 
-/// Ends with the connection: ZooKeeper does not replay the notifications that a client misses while it reconnects.
+/// Ends with the connection: ZooKeeper does not replay the notifications that a client misses while
+/// it reconnects.
 async fn session(
     ensemble: &Ensemble,
     scope: &ZnodeScope,
@@ -66,13 +94,19 @@ async fn session(
 ) -> Result<Infallible, ReadError> {
     let client = connect(ensemble).await?;
     // The watch precedes the first reading, so that no write falls between them.
-    let mut watcher = client.watch("/", AddWatchMode::PersistentRecursive).await.map_err(|error| failed("/", &error))?;
+    let mut watcher = client
+        .watch("/", AddWatchMode::PersistentRecursive)
+        .await
+        .map_err(|error| failed("/", &error))?;
     let mut metadata = read_all(&client, scope).await?;
     observe(Ok(&metadata));
     loop {
         let first = watcher.changed().await;
         let mut paths = BTreeSet::new();
-        for event in std::iter::once(first).chain(std::iter::from_fn(|| watcher.changed().now_or_never())).take(BATCH_MAX) {
+        for event in std::iter::once(first)
+            .chain(std::iter::from_fn(|| watcher.changed().now_or_never()))
+            .take(BATCH_MAX)
+        {
             if event.event_type == EventType::Session {
                 return Err(ReadError::Disconnected);
             }
@@ -90,24 +124,47 @@ async fn session(
 }
 
 async fn connect(ensemble: &Ensemble) -> Result<Client, ReadError> {
-    let connector = Client::connector().with_session_timeout(SESSION_TIMEOUT).with_connection_timeout(CONNECTION_TIMEOUT);
-    let reason = match timeout(SESSION_TIMEOUT, connector.with_fail_eagerly().connect(&ensemble.to_string())).await {
+    let connector = Client::connector()
+        .with_session_timeout(SESSION_TIMEOUT)
+        .with_connection_timeout(CONNECTION_TIMEOUT);
+    let reason = match timeout(
+        SESSION_TIMEOUT,
+        connector.with_fail_eagerly().connect(&ensemble.to_string()),
+    )
+    .await
+    {
         Ok(Ok(client)) => return Ok(client),
         Ok(Err(error)) => error.to_string(),
         Err(_) => "timeout".to_owned(),
     };
     // The client's error does not say why a server failed.
     let statuses = join_all(ensemble.servers.iter().map(status)).await;
-    if statuses.contains(&Ok(ServerStatus::NotServing)) && !statuses.contains(&Ok(ServerStatus::Serving)) {
+    if statuses.contains(&Ok(ServerStatus::NotServing))
+        && !statuses.contains(&Ok(ServerStatus::Serving))
+    {
         return Err(ReadError::NoQuorum);
     }
-    Err(ReadError::Unreachable(statuses.into_iter().find_map(Result::err).unwrap_or(reason)))
+    Err(ReadError::Unreachable(
+        statuses.into_iter().find_map(Result::err).unwrap_or(reason),
+    ))
 }
 
 async fn read_all(client: &Client, scope: &ZnodeScope) -> Result<Metadata, ReadError> {
-    let mut paths = vec![ZnodePath::ClusterId, ZnodePath::Controller, ZnodePath::ControllerEpoch];
-    paths.extend(children(client, "/brokers/ids", scope).await?.ok_or(ReadError::NoKafka)?);
-    let configs: &[&str] = if scope.configs { &["/config/topics", "/config/brokers"] } else { &[] };
+    let mut paths = vec![
+        ZnodePath::ClusterId,
+        ZnodePath::Controller,
+        ZnodePath::ControllerEpoch,
+    ];
+    paths.extend(
+        children(client, "/brokers/ids", scope)
+            .await?
+            .ok_or(ReadError::NoKafka)?,
+    );
+    let configs: &[&str] = if scope.configs {
+        &["/config/topics", "/config/brokers"]
+    } else {
+        &[]
+    };
     for parent in [&["/admin/delete_topics", "/brokers/topics"], configs].concat() {
         paths.extend(children(client, parent, scope).await?.unwrap_or_default());
     }
@@ -115,15 +172,25 @@ async fn read_all(client: &Client, scope: &ZnodeScope) -> Result<Metadata, ReadE
     read(client, paths, &mut metadata).await?;
     let mut states = Vec::new();
     for (name, topic) in &metadata.topics {
-        states.extend(topic.indexes().map(|index| ZnodePath::State(name.clone(), index)));
+        states.extend(
+            topic
+                .indexes()
+                .map(|index| ZnodePath::State(name.clone(), index)),
+        );
     }
     read(client, states, &mut metadata).await?;
     Ok(metadata)
 }
 
 /// The children that are in scope, or `None` if the parent does not exist.
-async fn children(client: &Client, parent: &str, scope: &ZnodeScope) -> Result<Option<Vec<ZnodePath>>, ReadError> {
-    let path = |name: &String| ZnodePath::parse(&format!("{parent}/{name}")).filter(|path| scope.includes(path));
+async fn children(
+    client: &Client,
+    parent: &str,
+    scope: &ZnodeScope,
+) -> Result<Option<Vec<ZnodePath>>, ReadError> {
+    let path = |name: &String| {
+        ZnodePath::parse(&format!("{parent}/{name}")).filter(|path| scope.includes(path))
+    };
     match client.list_children(parent).await {
         Ok(names) => Ok(Some(names.iter().filter_map(path).collect())),
         Err(Error::NoNode) => Ok(None),
@@ -131,8 +198,14 @@ async fn children(client: &Client, parent: &str, scope: &ZnodeScope) -> Result<O
     }
 }
 
-async fn read(client: &Client, paths: Vec<ZnodePath>, metadata: &mut Metadata) -> Result<(), ReadError> {
-    let mut responses = stream::iter(paths).map(|path| get(client, path)).buffered(IN_FLIGHT_MAX);
+async fn read(
+    client: &Client,
+    paths: Vec<ZnodePath>,
+    metadata: &mut Metadata,
+) -> Result<(), ReadError> {
+    let mut responses = stream::iter(paths)
+        .map(|path| get(client, path))
+        .buffered(IN_FLIGHT_MAX);
     while let Some(response) = responses.next().await {
         let (path, znode) = response?;
         metadata.set(&path, znode.as_ref())?;
@@ -144,8 +217,19 @@ async fn get(client: &Client, path: ZnodePath) -> Result<(ZnodePath, Option<Znod
     let text = path.to_string();
     match client.get_data(&text).await {
         Ok((data, stat)) => {
-            let write = ZnodeWrite { zxid: stat.mzxid, unix_ms: stat.mtime };
-            Ok((path, Some(Znode { data, created_zxid: stat.czxid, version: stat.version, write })))
+            let write = ZnodeWrite {
+                zxid: stat.mzxid,
+                unix_ms: stat.mtime,
+            };
+            Ok((
+                path,
+                Some(Znode {
+                    data,
+                    created_zxid: stat.czxid,
+                    version: stat.version,
+                    write,
+                }),
+            ))
         }
         Err(Error::NoNode) => Ok((path, None)),
         Err(error) => Err(failed(&text, &error)),
@@ -155,7 +239,12 @@ async fn get(client: &Client, path: ZnodePath) -> Result<(ZnodePath, Option<Znod
 fn failed(path: &str, error: &Error) -> ReadError {
     match error {
         Error::NoAuth => ReadError::Denied(path.to_owned()),
-        Error::ConnectionLoss | Error::SessionExpired | Error::Timeout | Error::Custom(_) => ReadError::Disconnected,
-        _ => ReadError::Failed { path: path.to_owned(), reason: error.to_string() },
+        Error::ConnectionLoss | Error::SessionExpired | Error::Timeout | Error::Custom(_) => {
+            ReadError::Disconnected
+        }
+        _ => ReadError::Failed {
+            path: path.to_owned(),
+            reason: error.to_string(),
+        },
     }
 }

@@ -52,7 +52,8 @@ pub(crate) struct Metadata {
 pub(super) struct TopicZnodes {
     assignment: Option<Assignment>,
     states: BTreeMap<PartitionIndex, (StateJson, i32, ZnodeWrite)>,
-    /// Brokers forget a topic before its znodes are removed, so it counts as deleted from this marker on.
+    /// Brokers forget a topic before its znodes are removed, so it counts as deleted from this
+    /// marker on.
     pub(super) deletion: Option<ZnodeWrite>,
 }
 
@@ -107,27 +108,54 @@ struct ConfigJson {
 impl TopicZnodes {
     /// Its ID and the write of its assignment, unless it is deleted or has no ID.
     pub(super) fn id(&self) -> Option<(TopicId, ZnodeWrite)> {
-        let assignment = self.assignment.as_ref().filter(|_| self.deletion.is_none())?;
+        let assignment = self
+            .assignment
+            .as_ref()
+            .filter(|_| self.deletion.is_none())?;
         Some((assignment.id?, assignment.write))
     }
 
     /// The partitions of its assignment.
     pub(super) fn indexes(&self) -> impl Iterator<Item = PartitionIndex> {
-        self.assignment.iter().flat_map(|assignment| assignment.json.partitions.keys().copied().map(PartitionIndex))
+        self.assignment.iter().flat_map(|assignment| {
+            assignment
+                .json
+                .partitions
+                .keys()
+                .copied()
+                .map(PartitionIndex)
+        })
     }
 
-    /// A partition, once the controller has written its state. The version of that znode is the partition epoch.
+    /// A partition, once the controller has written its state. The version of that znode is the
+    /// partition epoch.
     pub(super) fn partition(&self, index: PartitionIndex) -> Option<(Partition, ZnodeWrite)> {
-        let Assignment { json, created_zxid, write: assigned, .. } = self.assignment.as_ref()?;
+        let Assignment {
+            json,
+            created_zxid,
+            write: assigned,
+            ..
+        } = self.assignment.as_ref()?;
         // An older state belongs to a deleted topic of the same name.
-        let (state, version, write) = self.states.get(&index).filter(|(_, _, write)| write.zxid > *created_zxid)?;
+        let (state, version, write) = self
+            .states
+            .get(&index)
+            .filter(|(_, _, write)| write.zxid > *created_zxid)?;
         let partition = Partition {
             leader: (state.leader.0 >= 0).then_some(state.leader),
             leader_epoch: state.leader_epoch,
             partition_epoch: *version,
             replicas: json.partitions.get(&index.0)?.clone(),
-            adding: json.adding_replicas.get(&index.0).cloned().unwrap_or_default(),
-            removing: json.removing_replicas.get(&index.0).cloned().unwrap_or_default(),
+            adding: json
+                .adding_replicas
+                .get(&index.0)
+                .cloned()
+                .unwrap_or_default(),
+            removing: json
+                .removing_replicas
+                .get(&index.0)
+                .cloned()
+                .unwrap_or_default(),
             isr: state.isr.clone(),
             elr: Vec::new(),
             last_known_elr: Vec::new(),
@@ -149,32 +177,52 @@ impl Metadata {
 
     /// Applies a znode's content. `None` means that it does not exist.
     pub(super) fn set(&mut self, path: &ZnodePath, znode: Option<&Znode>) -> Result<(), ReadError> {
-        self.decode(path, znode).map_err(|reason| ReadError::Malformed { path: path.to_string(), reason })
+        self.decode(path, znode)
+            .map_err(|reason| ReadError::Malformed {
+                path: path.to_string(),
+                reason,
+            })
     }
 
     fn decode(&mut self, path: &ZnodePath, znode: Option<&Znode>) -> Result<(), String> {
         match path {
-            ZnodePath::ClusterId => self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id),
-            ZnodePath::Controller => self.controller = json::<ControllerJson>(znode)?.map(|(json, znode)| (json.brokerid, znode.write)),
-            ZnodePath::ControllerEpoch => self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch),
+            ZnodePath::ClusterId => {
+                self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id)
+            }
+            ZnodePath::Controller => {
+                self.controller =
+                    json::<ControllerJson>(znode)?.map(|(json, znode)| (json.brokerid, znode.write))
+            }
+            ZnodePath::ControllerEpoch => {
+                self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch)
+            }
             ZnodePath::Broker(id) => {
-                let broker = json(znode)?.map(|(BrokerJson { rack }, znode)| (broker(*id, znode.created_zxid, rack), znode.write));
+                let broker = json(znode)?.map(|(BrokerJson { rack }, znode)| {
+                    (broker(*id, znode.created_zxid, rack), znode.write)
+                });
                 put(&mut self.brokers, *id, broker);
             }
             ZnodePath::Topic(name) => {
-                let assignment = json(znode)?.map(|(json, znode)| assignment(json, znode)).transpose()?;
+                let assignment = json(znode)?
+                    .map(|(json, znode)| assignment(json, znode))
+                    .transpose()?;
                 self.edit(name, |topic| topic.assignment = assignment);
             }
             ZnodePath::State(name, index) => {
                 let state = json(znode)?.map(|(json, znode)| (json, znode.version, znode.write));
                 self.edit(name, |topic| put(&mut topic.states, *index, state));
             }
-            ZnodePath::Deletion(name) => self.edit(name, |topic| topic.deletion = znode.map(|znode| znode.write)),
+            ZnodePath::Deletion(name) => self.edit(name, |topic| {
+                topic.deletion = znode.map(|znode| znode.write)
+            }),
             ZnodePath::Config(resource) => {
-                let properties = json(znode.filter(|znode| !znode.data.is_empty()))?.map(|(ConfigJson { mut config }, znode)| {
-                    config.retain(|name, _| !SECRET_NAMES.iter().any(|part| name.contains(part)));
-                    Arc::new((config, znode.write))
-                });
+                let properties = json(znode.filter(|znode| !znode.data.is_empty()))?.map(
+                    |(ConfigJson { mut config }, znode)| {
+                        config
+                            .retain(|name, _| !SECRET_NAMES.iter().any(|part| name.contains(part)));
+                        Arc::new((config, znode.write))
+                    },
+                );
                 put(&mut self.configs, resource.clone(), properties);
             }
         }
@@ -189,19 +237,42 @@ impl Metadata {
         }
     }
 
-    /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no session is fenced, with epoch -1.
+    /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no
+    /// session is fenced, with epoch -1.
     pub(crate) fn image(&self) -> Image {
         let mut image = Image::default();
         let mut replicas = BTreeSet::new();
         for (name, topic) in &self.topics {
             let Some((id, _)) = topic.id() else { continue };
-            let partitions: BTreeMap<_, _> = topic.indexes().filter_map(|index| Some((index, topic.partition(index)?.0))).collect_tree();
-            replicas.extend(partitions.values().flat_map(|partition| partition.replicas.iter().copied()));
-            image.insert_topic(id, Topic { name: name.clone(), partitions });
+            let partitions: BTreeMap<_, _> = topic
+                .indexes()
+                .filter_map(|index| Some((index, topic.partition(index)?.0)))
+                .collect_tree();
+            replicas.extend(
+                partitions
+                    .values()
+                    .flat_map(|partition| partition.replicas.iter().copied()),
+            );
+            image.insert_topic(
+                id,
+                Topic {
+                    name: name.clone(),
+                    partitions,
+                },
+            );
         }
         let absent = replicas.into_iter().filter(|id| !self.is_registered(*id));
-        let absent = absent.map(|id| Broker { is_fenced: true, ..broker(id, -1, None) });
-        image.brokers = self.brokers.values().map(|(broker, _)| broker.clone()).chain(absent).map(|one| (one.id, one)).collect_tree();
+        let absent = absent.map(|id| Broker {
+            is_fenced: true,
+            ..broker(id, -1, None)
+        });
+        image.brokers = self
+            .brokers
+            .values()
+            .map(|(broker, _)| broker.clone())
+            .chain(absent)
+            .map(|one| (one.id, one))
+            .collect_tree();
         image
     }
 }
@@ -209,7 +280,8 @@ impl Metadata {
 /// The error omits serde's message, which can quote the znode's content.
 fn json<T: DeserializeOwned>(znode: Option<&Znode>) -> Result<Option<(T, &Znode)>, String> {
     let Some(znode) = znode else { return Ok(None) };
-    let value = serde_json::from_slice(&znode.data).map_err(|error| format!("unexpected content at column {}", error.column()))?;
+    let value = serde_json::from_slice(&znode.data)
+        .map_err(|error| format!("unexpected content at column {}", error.column()))?;
     Ok(Some((value, znode)))
 }
 
@@ -221,11 +293,31 @@ fn put<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
 }
 
 fn assignment(json: TopicJson, znode: &Znode) -> Result<Assignment, String> {
-    let decoded = |text: &str| Some(TopicId(Uuid::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?));
-    let id = json.topic_id.as_deref().map(|text| decoded(text).ok_or("`topic_id` is not a UUID in base64")).transpose()?;
-    Ok(Assignment { id, json, created_zxid: znode.created_zxid, write: znode.write })
+    let decoded = |text: &str| {
+        Some(TopicId(
+            Uuid::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?,
+        ))
+    };
+    let id = json
+        .topic_id
+        .as_deref()
+        .map(|text| decoded(text).ok_or("`topic_id` is not a UUID in base64"))
+        .transpose()?;
+    Ok(Assignment {
+        id,
+        json,
+        created_zxid: znode.created_zxid,
+        write: znode.write,
+    })
 }
 
 fn broker(id: BrokerId, epoch: i64, rack: Option<String>) -> Broker {
-    Broker { id, epoch, incarnation: Uuid::nil(), is_fenced: false, in_controlled_shutdown: false, rack }
+    Broker {
+        id,
+        epoch,
+        incarnation: Uuid::nil(),
+        is_fenced: false,
+        in_controlled_shutdown: false,
+        rack,
+    }
 }

@@ -4,8 +4,8 @@
 //! follow (session, watch) -> path -> metadata (pure: the decoded znodes) -> changes (pure: the difference of two readings)
 //! ```
 //!
-//! Results have the types of `raft::image`, so that callers treat both modes alike. A broker without its ephemeral znode counts as
-//! fenced. Called by `probe`; `cluster` uses only [`status`].
+//! Results have the types of `raft::image`, so that callers treat both modes alike. A broker
+//! without its ephemeral znode counts as fenced. Called by `probe`; `cluster` uses only [`status`].
 
 mod changes;
 mod follow;

@@ -26,26 +26,37 @@ pub(super) enum ZnodePath {
     State(TopicName, PartitionIndex),
     #[display("/admin/delete_topics/{_0}")]
     Deletion(TopicName),
-    #[display("/config/{}s/{}", _0.kind, if _0.name.is_empty() { DEFAULT_BROKER } else { &_0.name })]
+    #[display(
+        "/config/{}s/{}", _0.kind, if _0.name.is_empty() { DEFAULT_BROKER } else { &_0.name }
+    )]
     Config(ConfigResource),
 }
 
 impl ZnodePath {
     /// `None` for all other znodes, including those that hold credentials.
     pub(super) fn parse(path: &str) -> Option<Self> {
-        let config = |kind, name: &str| Self::Config(ConfigResource { kind, name: name.to_owned() });
-        Some(match path.strip_prefix('/')?.split('/').collect::<Vec<_>>()[..] {
-            ["cluster", "id"] => Self::ClusterId,
-            ["controller"] => Self::Controller,
-            ["controller_epoch"] => Self::ControllerEpoch,
-            ["brokers", "ids", id] => Self::Broker(BrokerId(id.parse().ok()?)),
-            ["brokers", "topics", topic] => Self::Topic(topic.into()),
-            ["brokers", "topics", topic, "partitions", index, "state"] => Self::State(topic.into(), PartitionIndex(index.parse().ok()?)),
-            ["admin", "delete_topics", topic] => Self::Deletion(topic.into()),
-            ["config", "topics", topic] => config(ConfigKind::Topic, topic),
-            ["config", "brokers", DEFAULT_BROKER] => config(ConfigKind::Broker, ""),
-            ["config", "brokers", id] => config(ConfigKind::Broker, id),
-            _ => return None,
-        })
+        let config = |kind, name: &str| {
+            Self::Config(ConfigResource {
+                kind,
+                name: name.to_owned(),
+            })
+        };
+        Some(
+            match path.strip_prefix('/')?.split('/').collect::<Vec<_>>()[..] {
+                ["cluster", "id"] => Self::ClusterId,
+                ["controller"] => Self::Controller,
+                ["controller_epoch"] => Self::ControllerEpoch,
+                ["brokers", "ids", id] => Self::Broker(BrokerId(id.parse().ok()?)),
+                ["brokers", "topics", topic] => Self::Topic(topic.into()),
+                ["brokers", "topics", topic, "partitions", index, "state"] => {
+                    Self::State(topic.into(), PartitionIndex(index.parse().ok()?))
+                }
+                ["admin", "delete_topics", topic] => Self::Deletion(topic.into()),
+                ["config", "topics", topic] => config(ConfigKind::Topic, topic),
+                ["config", "brokers", DEFAULT_BROKER] => config(ConfigKind::Broker, ""),
+                ["config", "brokers", id] => config(ConfigKind::Broker, id),
+                _ => return None,
+            },
+        )
     }
 }

@@ -8,18 +8,36 @@ use super::path::ZnodePath;
 const TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAABw";
 
 impl Metadata {
-    /// The cluster `prod`: brokers 1 to 3, controller 1 in epoch 7, and `orders`, whose partition N is led by broker N + 1 in epoch 4.
+    /// The cluster `prod`: brokers 1 to 3, controller 1 in epoch 7, and `orders`, whose partition N
+    /// is led by broker N + 1 in epoch 4.
     pub(crate) fn sample() -> Self {
-        let assignment = format!(r#"{{"partitions":{{"0":[1,2,3],"1":[1,2,3],"2":[1,2,3]}},"topic_id":"{TOPIC_ID}","version":3}}"#);
-        let cluster = Self::default().write(1, "/cluster/id", r#"{"version":"1","id":"prod"}"#).elect(2, 1, 7);
+        let assignment = format!(
+            r#"{{"partitions":{{"0":[1,2,3],"1":[1,2,3],"2":[1,2,3]}},"topic_id":"{TOPIC_ID}","version":3}}"#
+        );
+        let cluster = Self::default()
+            .write(1, "/cluster/id", r#"{"version":"1","id":"prod"}"#)
+            .elect(2, 1, 7);
         let cluster = cluster.write(3, "/brokers/topics/orders", &assignment);
-        (1..=3).fold(cluster, |cluster, id| cluster.register(10 + i64::from(id), id).state(20, id - 1, (id, 4), &[1, 2, 3]))
+        (1..=3).fold(cluster, |cluster, id| {
+            cluster
+                .register(10 + i64::from(id), id)
+                .state(20, id - 1, (id, 4), &[1, 2, 3])
+        })
     }
 
     /// Creates or replaces a znode. Its time in milliseconds equals the zxid.
     pub(crate) fn write(mut self, zxid: i64, path: &str, data: &str) -> Self {
-        let znode = Znode { data: data.into(), created_zxid: zxid, version: 9, write: ZnodeWrite { zxid, unix_ms: zxid } };
-        self.set(&ZnodePath::parse(path).unwrap(), Some(&znode)).unwrap();
+        let znode = Znode {
+            data: data.into(),
+            created_zxid: zxid,
+            version: 9,
+            write: ZnodeWrite {
+                zxid,
+                unix_ms: zxid,
+            },
+        };
+        self.set(&ZnodePath::parse(path).unwrap(), Some(&znode))
+            .unwrap();
         self
     }
 
@@ -29,16 +47,37 @@ impl Metadata {
     }
 
     pub(crate) fn register(self, zxid: i64, id: i32) -> Self {
-        self.write(zxid, &format!("/brokers/ids/{id}"), r#"{"features":{},"endpoints":["INTERNAL://b:9092"],"port":9092,"version":5}"#)
+        self.write(
+            zxid,
+            &format!("/brokers/ids/{id}"),
+            r#"{"features":{},"endpoints":["INTERNAL://b:9092"],"port":9092,"version":5}"#,
+        )
     }
 
     pub(crate) fn elect(self, zxid: i64, id: i32, epoch: i32) -> Self {
-        let controller = format!(r#"{{"version":2,"brokerid":{id},"timestamp":"1","kraftControllerEpoch":-1}}"#);
-        self.write(zxid, "/controller", &controller).write(zxid, "/controller_epoch", &epoch.to_string())
+        let controller =
+            format!(r#"{{"version":2,"brokerid":{id},"timestamp":"1","kraftControllerEpoch":-1}}"#);
+        self.write(zxid, "/controller", &controller).write(
+            zxid,
+            "/controller_epoch",
+            &epoch.to_string(),
+        )
     }
 
-    pub(crate) fn state(self, zxid: i64, partition: i32, (leader, epoch): (i32, i32), isr: &[i32]) -> Self {
-        let state = format!(r#"{{"controller_epoch":7,"leader":{leader},"version":1,"leader_epoch":{epoch},"isr":{isr:?}}}"#);
-        self.write(zxid, &format!("/brokers/topics/orders/partitions/{partition}/state"), &state)
+    pub(crate) fn state(
+        self,
+        zxid: i64,
+        partition: i32,
+        (leader, epoch): (i32, i32),
+        isr: &[i32],
+    ) -> Self {
+        let state = format!(
+            r#"{{"controller_epoch":7,"leader":{leader},"version":1,"leader_epoch":{epoch},"isr":{isr:?}}}"#
+        );
+        self.write(
+            zxid,
+            &format!("/brokers/topics/orders/partitions/{partition}/state"),
+            &state,
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! Whether one server is up, by its `srvr` command. This needs no session, so it also works without a quorum.
+//! Whether one server is up, by its `srvr` command. This needs no session, so it also works without
+//! a quorum.
 
 use std::io;
 use std::time::Duration;
@@ -24,13 +25,21 @@ pub(crate) async fn status(server: &HostPort) -> Result<ServerStatus, String> {
         let mut stream = TcpStream::connect((&*server.host, server.port)).await?;
         stream.write_all(b"srvr").await?;
         let mut response = Vec::new();
-        stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
+        stream
+            .take(RESPONSE_BYTES_MAX)
+            .read_to_end(&mut response)
+            .await?;
         io::Result::Ok(response)
     };
     match timeout(RESPONSE_TIMEOUT, request).await {
-        Ok(Ok(response)) => parse(&String::from_utf8_lossy(&response)).map_err(|why| format!("{server}: {why}")),
+        Ok(Ok(response)) => {
+            parse(&String::from_utf8_lossy(&response)).map_err(|why| format!("{server}: {why}"))
+        }
         Ok(Err(error)) => Err(format!("{server}: {error}")),
-        Err(_) => Err(format!("{server}: no response within {} s", RESPONSE_TIMEOUT.as_secs())),
+        Err(_) => Err(format!(
+            "{server}: no response within {} s",
+            RESPONSE_TIMEOUT.as_secs()
+        )),
     }
 }
 

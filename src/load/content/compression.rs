@@ -25,20 +25,32 @@ pub(super) const HEAD_BYTES: u64 = 262;
 
 /// The fault of the machine, and not of the compressed file.
 #[derive(Debug, thiserror::Error)]
-#[error("it cannot be decompressed into the temporary directory {}: {source}", std::env::temp_dir().display())]
+#[error(
+    "it cannot be decompressed into the temporary directory {}: {source}",
+    std::env::temp_dir().display()
+)]
 pub(super) struct TemporaryFileError {
     source: io::Error,
 }
 
-/// A temporary file without a name. `None` if `head`, the start of the content, shows no compression.
+/// A temporary file without a name. `None` if `head`, the start of the content, shows no
+/// compression.
 pub(super) fn decompressed(head: &[u8], content: impl Read) -> io::Result<Option<File>> {
     let decoder: Box<dyn Read> = match head {
         [0x1f, 0x8b, ..] => Box::new(flate2::read::MultiGzDecoder::new(content)),
-        [0x04, 0x22, 0x4d, 0x18, ..] => Box::new(Lz4Frames(lz4_flex::frame::FrameDecoder::new(content))),
+        [0x04, 0x22, 0x4d, 0x18, ..] => {
+            Box::new(Lz4Frames(lz4_flex::frame::FrameDecoder::new(content)))
+        }
         #[cfg(feature = "zstd")]
-        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Box::new(zstd::stream::Decoder::new(content)?),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+            Box::new(zstd::stream::Decoder::new(content)?)
+        }
         #[cfg(not(feature = "zstd"))]
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => return Err(io::Error::other("it is compressed with zstd, which this build lacks")),
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => {
+            return Err(io::Error::other(
+                "it is compressed with zstd, which this build lacks",
+            ));
+        }
         _ => return Ok(None),
     };
     let unwritable = |source| io::Error::other(TemporaryFileError { source });
@@ -46,12 +58,21 @@ pub(super) fn decompressed(head: &[u8], content: impl Read) -> io::Result<Option
     let mut decoder = decoder.take(BYTES_MAX + 1);
     let mut chunk = Vec::new();
     let undecodable = |error| io::Error::other(format!("it cannot be decompressed: {error}"));
-    while decoder.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(undecodable)? > 0 {
+    while decoder
+        .by_ref()
+        .take(CHUNK_BYTES)
+        .read_to_end(&mut chunk)
+        .map_err(undecodable)?
+        > 0
+    {
         file.write_all(&chunk).map_err(unwritable)?;
         chunk.clear();
     }
     if decoder.limit() == 0 {
-        return Err(io::Error::other(format!("it exceeds the limit of {} GiB when decompressed; decompress it yourself", BYTES_MAX >> 30)));
+        return Err(io::Error::other(format!(
+            "it exceeds the limit of {} GiB when decompressed; decompress it yourself",
+            BYTES_MAX >> 30
+        )));
     }
     Ok(Some(file))
 }
@@ -61,13 +82,28 @@ struct Lz4Frames<R: Read>(lz4_flex::frame::FrameDecoder<R>);
 
 impl<R: Read> Read for Lz4Frames<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).and_then(|count| if count == 0 { self.0.read(buffer) } else { Ok(count) })
+        self.0.read(buffer).and_then(|count| {
+            if count == 0 {
+                self.0.read(buffer)
+            } else {
+                Ok(count)
+            }
+        })
     }
 }
 
 /// Such a file would otherwise be split at its line feeds.
 pub(super) fn reject_binary(head: &[u8]) -> io::Result<()> {
-    let found = UNSUPPORTED.iter().find(|(offset, mark, _)| head.get(*offset..).is_some_and(|rest| rest.starts_with(mark)));
-    let kind = found.map(|(.., kind)| *kind).or(head.starts_with(b"\x1f\x8b").then_some("compressed twice"));
-    kind.map_or(Ok(()), |kind| Err(io::Error::other(format!("it is {kind}; extract its records first"))))
+    let found = UNSUPPORTED.iter().find(|(offset, mark, _)| {
+        head.get(*offset..)
+            .is_some_and(|rest| rest.starts_with(mark))
+    });
+    let kind = found
+        .map(|(.., kind)| *kind)
+        .or(head.starts_with(b"\x1f\x8b").then_some("compressed twice"));
+    kind.map_or(Ok(()), |kind| {
+        Err(io::Error::other(format!(
+            "it is {kind}; extract its records first"
+        )))
+    })
 }

@@ -1,4 +1,5 @@
-//! Encodes JSON values with a schema, in Confluent's framing: a zero byte, the schema ID, and the value in the schema's format.
+//! Encodes JSON values with a schema, in Confluent's framing: a zero byte, the schema ID, and the
+//! value in the schema's format.
 
 use super::imports::SchemaFile;
 use super::{ContentError, PlanFiles, avro, json_schema, protobuf};
@@ -28,7 +29,15 @@ impl Encoder {
                 let encoder = avro::Encoder::load(spec, files)?;
                 let path = spec.schema_file.clone();
                 let text = encoder.text().to_owned();
-                (FormatEncoder::Avro(Box::new(encoder)), vec![SchemaFile { name: path.clone(), path, text, references: Vec::new() }])
+                (
+                    FormatEncoder::Avro(Box::new(encoder)),
+                    vec![SchemaFile {
+                        name: path.clone(),
+                        path,
+                        text,
+                        references: Vec::new(),
+                    }],
+                )
             }
             SchemaFormat::Protobuf(message) => {
                 let (encoder, files) = protobuf::Encoder::load(spec, message.as_deref(), files)?;
@@ -46,7 +55,9 @@ impl Encoder {
     pub(super) fn hint(&self) -> &'static str {
         match self.format {
             FormatEncoder::Avro(_) => avro::HINT,
-            FormatEncoder::Protobuf(_) => "make the record match the message, in Protobuf's JSON mapping",
+            FormatEncoder::Protobuf(_) => {
+                "make the record match the message, in Protobuf's JSON mapping"
+            }
             FormatEncoder::Json(_) => "make the record match the schema",
         }
     }

@@ -1,4 +1,5 @@
-//! Opens the files that a plan names for its records, whatever their compression and byte order mark.
+//! Opens the files that a plan names for its records, whatever their compression and byte order
+//! mark.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -45,7 +46,10 @@ impl Read for Reader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = match &self.source {
             FileSource::File(file, start) => file.read_at(buffer, start + self.offset)?,
-            FileSource::Memory(bytes) => bytes.get(self.offset as usize..).unwrap_or_default().read(buffer)?,
+            FileSource::Memory(bytes) => bytes
+                .get(self.offset as usize..)
+                .unwrap_or_default()
+                .read(buffer)?,
         };
         self.offset += count as u64;
         Ok(count)
@@ -54,25 +58,40 @@ impl Read for Reader {
 
 impl FileSource {
     fn read_all(self, bytes_max: u64) -> io::Result<Vec<u8>> {
-        read_up_to(Reader { source: self, offset: 0 }, bytes_max)
+        read_up_to(
+            Reader {
+                source: self,
+                offset: 0,
+            },
+            bytes_max,
+        )
     }
 }
 
 fn head_of(file: &Arc<File>) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
-    Reader { source: FileSource::File(Arc::clone(file), 0), offset: 0 }.take(compression::HEAD_BYTES).read_to_end(&mut head)?;
+    Reader {
+        source: FileSource::File(Arc::clone(file), 0),
+        offset: 0,
+    }
+    .take(compression::HEAD_BYTES)
+    .read_to_end(&mut head)?;
     Ok(head)
 }
 
 impl PlanFiles {
     pub(super) fn open(&self, name: &str) -> Result<FileSource, ContentError> {
         self.source(name).map_err(|error| {
-            let hint = if matches!(error.get_ref(), Some(inner) if inner.is::<compression::TemporaryFileError>()) {
+            let hint = if matches!(
+                error.get_ref(), Some(inner) if inner.is::<compression::TemporaryFileError>()
+            ) {
                 "set TMPDIR to a writable directory with enough space, or decompress the file yourself"
             } else {
                 "name a text file, plain or compressed with gzip, zstd or lz4; a relative path starts at the plan's directory"
             };
-            ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint)
+            ContentError::new(self.directory.join(name).display(), format!(
+                "cannot be read: {error}"
+            ), hint)
         })
     }
 
@@ -99,23 +118,41 @@ impl PlanFiles {
         if encoding == UTF_8 {
             return Ok(source);
         }
-        let bytes = source.read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
+        let bytes = source
+            .read_all(COPY_BYTES_MAX)
+            .map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
         let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes);
-        let text = text.ok_or_else(|| io::Error::other(format!("it is not valid {}", encoding.name())))?;
+        let text =
+            text.ok_or_else(|| io::Error::other(format!("it is not valid {}", encoding.name())))?;
         Ok(FileSource::Memory(text.as_bytes().into()))
     }
 
     /// A template or a schema, with Unix line ends.
     pub(crate) fn text(&self, name: &str) -> Result<String, ContentError> {
-        let invalid = |problem: String| ContentError::new(name, problem, "a template or schema is a short text in UTF-8");
-        let bytes = self.open(name)?.read_all(TEXT_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
+        let invalid = |problem: String| {
+            ContentError::new(
+                name,
+                problem,
+                "a template or schema is a short text in UTF-8",
+            )
+        };
+        let bytes = self
+            .open(name)?
+            .read_all(TEXT_BYTES_MAX)
+            .map_err(|error| invalid(error.to_string()))?;
         let text = String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
-        if text.trim().is_empty() { Err(invalid("the file is empty".to_owned())) } else { Ok(text.replace("\r\n", "\n")) }
+        if text.trim().is_empty() {
+            Err(invalid("the file is empty".to_owned()))
+        } else {
+            Ok(text.replace("\r\n", "\n"))
+        }
     }
 
     /// The file's content, for a worker that cannot read this machine's files.
     pub(crate) fn copy(&self, name: &str) -> Result<Vec<u8>, ContentError> {
         let hint = "workers in pods get a copy of the file; use a smaller one, or a template";
-        self.open(name)?.read_all(COPY_BYTES_MAX).map_err(|error| ContentError::new(name, error, hint))
+        self.open(name)?
+            .read_all(COPY_BYTES_MAX)
+            .map_err(|error| ContentError::new(name, error, hint))
     }
 }

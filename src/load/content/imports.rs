@@ -40,9 +40,23 @@ struct Importer<'a> {
 }
 
 /// Each file follows those that it refers to, unless they form a cycle.
-pub(super) fn read(spec: &SchemaSpec, files: &PlanFiles, language: &Language) -> Result<Vec<SchemaFile>, ContentError> {
-    let mut importer = Importer { spec, files, language, begun: Vec::new(), read: Vec::new(), bytes: 0 };
-    let name = Path::new(&spec.schema_file).file_name().unwrap_or_default().to_string_lossy();
+pub(super) fn read(
+    spec: &SchemaSpec,
+    files: &PlanFiles,
+    language: &Language,
+) -> Result<Vec<SchemaFile>, ContentError> {
+    let mut importer = Importer {
+        spec,
+        files,
+        language,
+        begun: Vec::new(),
+        read: Vec::new(),
+        bytes: 0,
+    };
+    let name = Path::new(&spec.schema_file)
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy();
     importer.import(&name, spec.schema_file.clone())?;
     Ok(importer.read)
 }
@@ -63,34 +77,80 @@ impl Importer<'_> {
         for reference in &references {
             let found = self.find(reference, &path);
             match (self.begun.iter().find(|(name, _)| name == reference), found) {
-                (Some((_, known)), Some(found)) if *known != found && self.files.text(known)? != self.files.text(&found)? => {
+                (Some((_, known)), Some(found))
+                    if *known != found && self.files.text(known)? != self.files.text(&found)? =>
+                {
                     let problem = format!("{reference:?} names both {known} and {found}");
-                    return Err(ContentError::new(path, problem, "give each file a name of its own, as a registry requires"));
+                    return Err(ContentError::new(
+                        path,
+                        problem,
+                        "give each file a name of its own, as a registry requires",
+                    ));
                 }
                 (Some(_), _) => {}
                 (None, Some(found)) => self.import(reference, found)?,
                 (None, None) if (self.language.is_built_in)(reference) => {}
                 (None, None) => {
-                    let line = text.lines().position(|line| line.contains(reference.as_str())).unwrap_or(0) + 1;
+                    let line = text
+                        .lines()
+                        .position(|line| line.contains(reference.as_str()))
+                        .unwrap_or(0)
+                        + 1;
                     let hint = "put that file beside the schema, or list it in `imports`";
-                    return Err(ContentError::new(format!("{path}:{line}"), format!("{reference:?} is not found"), hint));
+                    return Err(ContentError::new(
+                        format!("{path}:{line}"),
+                        format!("{reference:?} is not found"),
+                        hint,
+                    ));
                 }
             }
         }
         references.retain(|reference| !(self.language.is_built_in)(reference));
-        self.read.push(SchemaFile { name: name.to_owned(), path, text, references });
+        self.read.push(SchemaFile {
+            name: name.to_owned(),
+            path,
+            text,
+            references,
+        });
         Ok(())
     }
 
-    /// Among the plan's `imports`, or from the directory of the referring file or one above it. A URL is never fetched.
+    /// Among the plan's `imports`, or from the directory of the referring file or one above it. A
+    /// URL is never fetched.
     fn find(&self, reference: &str, referrer: &str) -> Option<String> {
-        let name = if reference.contains("://") { reference.rsplit('/').next()? } else { reference };
-        let listed = self.spec.imports.iter().find(|path| Path::new(path).ends_with(name)).cloned();
-        let nearby = Path::new(referrer).ancestors().skip(1).map(|directory| directory.join(name).to_string_lossy().into_owned());
-        let declares = |path: &&String| self.files.text(path).is_ok_and(|text| (self.language.declares)(&text, reference));
-        let by_id = self.spec.imports.iter().chain([&self.spec.schema_file]).find(declares).cloned();
+        let name = if reference.contains("://") {
+            reference.rsplit('/').next()?
+        } else {
+            reference
+        };
+        let listed = self
+            .spec
+            .imports
+            .iter()
+            .find(|path| Path::new(path).ends_with(name))
+            .cloned();
+        let nearby = Path::new(referrer)
+            .ancestors()
+            .skip(1)
+            .map(|directory| directory.join(name).to_string_lossy().into_owned());
+        let declares = |path: &&String| {
+            self.files
+                .text(path)
+                .is_ok_and(|text| (self.language.declares)(&text, reference))
+        };
+        let by_id = self
+            .spec
+            .imports
+            .iter()
+            .chain([&self.spec.schema_file])
+            .find(declares)
+            .cloned();
         let by_path = listed.or_else(|| { nearby }.find(|path| self.files.exists(path)));
         // Only an absolute URI identifies a schema by itself.
-        if reference.contains(':') { by_id.or(by_path) } else { by_path.or(by_id) }
+        if reference.contains(':') {
+            by_id.or(by_path)
+        } else {
+            by_path.or(by_id)
+        }
     }
 }

@@ -50,7 +50,10 @@ pub(super) fn without_comments(text: &str) -> String {
         };
         let (part, after) = rest.split_at(comment_length.unwrap_or(next.len_utf8()));
         if comment_length.is_some() {
-            kept.extend(part.chars().map(|character| if character == '\n' { '\n' } else { ' ' }));
+            kept.extend(
+                part.chars()
+                    .map(|character| if character == '\n' { '\n' } else { ' ' }),
+            );
         } else {
             nesting.take(part.as_bytes()[0]);
             kept.push(next);
@@ -68,7 +71,11 @@ pub(super) fn index_numbers(json: &[u8]) -> (Vec<u8>, Vec<&str>) {
     let mut rest = json;
     while let [first, after @ ..] = rest {
         if !nesting.is_in_string && matches!(first, b'-' | b'0'..=b'9') {
-            let (number, after) = rest.split_at(rest.iter().take_while(|byte| b"0123456789+-.eE".contains(byte)).count());
+            let (number, after) = rest.split_at(
+                rest.iter()
+                    .take_while(|byte| b"0123456789+-.eE".contains(byte))
+                    .count(),
+            );
             indexed.extend_from_slice(itoa::Buffer::new().format(numbers.len()).as_bytes());
             numbers.push(str::from_utf8(number).unwrap_or_default());
             rest = after;
@@ -83,11 +90,17 @@ pub(super) fn index_numbers(json: &[u8]) -> (Vec<u8>, Vec<&str>) {
 
 /// The items of a valid array, or the alternating keys and values of a valid object.
 pub(super) fn parts(container: &[u8]) -> Vec<&[u8]> {
-    let [_, content @ .., _] = container.trim_ascii() else { return Vec::new() };
+    let [_, content @ .., _] = container.trim_ascii() else {
+        return Vec::new();
+    };
     let mut nesting = Nesting::default();
     let separates = |byte: &u8| {
         nesting.take(*byte);
         nesting.is_outside() && b",:".contains(byte)
     };
-    content.split(separates).map(<[u8]>::trim_ascii).filter(|part| !part.is_empty()).collect()
+    content
+        .split(separates)
+        .map(<[u8]>::trim_ascii)
+        .filter(|part| !part.is_empty())
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! Records from templates and files. [`Content::load`] reads and checks the files, and a [`Writer`] generates one producer's records.
+//! Records from templates and files. [`Content::load`] reads and checks the files, and a [`Writer`]
+//! generates one producer's records.
 
 mod avro;
 mod compression;
@@ -42,7 +43,8 @@ use crate::ids::ProducerIndex;
 use crate::model::template::Template;
 use crate::model::{ContentSpec, FileFormat, ProducerSpec, SchemaId, ValueSpec};
 
-/// The number of template records that are validated before a run. It almost certainly covers a choice of up to 100 values.
+/// The number of template records that are validated before a run. It almost certainly covers a
+/// choice of up to 100 values.
 const SAMPLES: u64 = 1_000;
 
 /// Fewer are validated if they exceed this size in all.
@@ -65,8 +67,16 @@ impl ContentError {
         &self.problem
     }
 
-    fn new(place: impl std::fmt::Display, problem: impl std::fmt::Display, hint: &'static str) -> Self {
-        Self { place: place.to_string(), problem: problem.to_string(), hint }
+    fn new(
+        place: impl std::fmt::Display,
+        problem: impl std::fmt::Display,
+        hint: &'static str,
+    ) -> Self {
+        Self {
+            place: place.to_string(),
+            problem: problem.to_string(),
+            hint,
+        }
     }
 }
 
@@ -93,30 +103,79 @@ pub struct Content {
 }
 
 impl Content {
-    pub(crate) fn load(group: &ProducerSpec, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
-        let encoder = spec.schema.as_ref().map(|schema| limited(|| Encoder::load(schema, files))).transpose()?;
+    pub(crate) fn load(
+        group: &ProducerSpec,
+        spec: &ContentSpec,
+        files: &PlanFiles,
+    ) -> Result<Self, ContentError> {
+        let encoder = spec
+            .schema
+            .as_ref()
+            .map(|schema| limited(|| Encoder::load(schema, files)))
+            .transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
                 let before = &text[..error.span.start];
-                let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-                ContentError::new(format!("{location}:{}:{column}", before.matches('\n').count() + 1), error.message, error.hint)
+                let column = before
+                    .rsplit('\n')
+                    .next()
+                    .unwrap_or_default()
+                    .chars()
+                    .count()
+                    + 1;
+                ContentError::new(
+                    format!("{location}:{}:{column}", before.matches('\n').count() + 1),
+                    error.message,
+                    error.hint,
+                )
             })?;
-            let is_json = encoder.is_some() || location.to_ascii_lowercase().ends_with(".json") || looks_like_json(text);
-            Ok::<_, ContentError>((ValueSource::Template(template), is_json.then(|| location.to_owned())))
+            let is_json = encoder.is_some()
+                || location.to_ascii_lowercase().ends_with(".json")
+                || looks_like_json(text);
+            Ok::<_, ContentError>((
+                ValueSource::Template(template),
+                is_json.then(|| location.to_owned()),
+            ))
         };
         let (values, json_location) = match &spec.value {
             ValueSpec::Template(text) => template("record.template", text)?,
-            ValueSpec::TemplateFile(path) => template(path, files.text(path)?.trim_end_matches('\n'))?,
-            ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?)?), Some(path.clone())),
+            ValueSpec::TemplateFile(path) => {
+                template(path, files.text(path)?.trim_end_matches('\n'))?
+            }
+            ValueSpec::File(path, format) => (
+                ValueSource::Replay(Replay::open(path, *format, files.open(path)?)?),
+                Some(path.clone()),
+            ),
         };
-        let schema_id = spec.schema.as_ref().map_or(0, |schema| if let SchemaId::Fixed(id) = schema.id { id } else { 0 }).into();
+        let schema_id = spec
+            .schema
+            .as_ref()
+            .map_or(0, |schema| {
+                if let SchemaId::Fixed(id) = schema.id {
+                    id
+                } else {
+                    0
+                }
+            })
+            .into();
         let producers = group.count;
         let topics = group.topics.len().max(1) as u64;
         let keys = group.record.keys;
-        let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, encoder: None, schema_id };
+        let mut content = Self {
+            group: group.name.clone(),
+            producers,
+            topics,
+            keys,
+            spec: spec.clone(),
+            values,
+            encoder: None,
+            schema_id,
+        };
         if let Some(location) = json_location {
             content.check_template(&location)?;
-            content.encoder = encoder.map(|encoder| limited(|| content.checked_encoder(&location, encoder, files))).transpose()?;
+            content.encoder = encoder
+                .map(|encoder| limited(|| content.checked_encoder(&location, encoder, files)))
+                .transpose()?;
         }
         Ok(content)
     }
@@ -132,12 +191,20 @@ impl Content {
 
     /// The format of its file, whether the plan states it or not.
     pub(crate) fn format(&self) -> Option<FileFormat> {
-        if let ValueSource::Replay(replay) = &self.values { Some(replay.layout.format) } else { None }
+        if let ValueSource::Replay(replay) = &self.values {
+            Some(replay.layout.format)
+        } else {
+            None
+        }
     }
 
     /// What was assumed about a file that can be read in two ways, and how to choose the other.
     pub(crate) fn remark(&self) -> Option<&'static str> {
-        if let ValueSource::Replay(replay) = &self.values { replay.layout.remark } else { None }
+        if let ValueSource::Replay(replay) = &self.values {
+            replay.layout.remark
+        } else {
+            None
+        }
     }
 
     /// The files that the schema refers to, and then the schema. Empty without one.
@@ -147,16 +214,26 @@ impl Content {
 
     /// Whether its values are encoded as Avro or Protobuf.
     pub(crate) fn is_binary(&self) -> bool {
-        self.encoder.as_ref().is_some_and(|encoder| !matches!(encoder.format, FormatEncoder::Json(_)))
+        self.encoder
+            .as_ref()
+            .is_some_and(|encoder| !matches!(encoder.format, FormatEncoder::Json(_)))
     }
 
     pub(crate) fn records(&self) -> Option<u64> {
-        if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
+        if let ValueSource::Replay(replay) = &self.values {
+            Some(replay.records)
+        } else {
+            None
+        }
     }
 
     /// The size of the longest record in its file.
     pub(crate) fn record_bytes_max(&self) -> Option<usize> {
-        if let ValueSource::Replay(replay) = &self.values { Some(replay.bytes_max) } else { None }
+        if let ValueSource::Replay(replay) = &self.values {
+            Some(replay.bytes_max)
+        } else {
+            None
+        }
     }
 
     /// Calls `check` with every value of a file, or with samples of a template.
@@ -167,19 +244,27 @@ impl Content {
         mut check: impl FnMut(&[u8]) -> Result<usize, String>,
     ) -> Result<(), ContentError> {
         match &self.values {
-            ValueSource::Replay(replay) => replay.check_values(location, hint, |value| check(value).map(drop)),
-            ValueSource::Template(_) => {
-                self.check_samples(location, |text| check(text).map_err(|why| ContentError::new(location, why, hint)))
+            ValueSource::Replay(replay) => {
+                replay.check_values(location, hint, |value| check(value).map(drop))
             }
+            ValueSource::Template(_) => self.check_samples(location, |text| {
+                check(text).map_err(|why| ContentError::new(location, why, hint))
+            }),
         }
     }
 
     /// `check` returns the size of the record.
-    fn check_samples(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, ContentError>) -> Result<(), ContentError> {
+    fn check_samples(
+        &self,
+        location: &str,
+        mut check: impl FnMut(&[u8]) -> Result<usize, ContentError>,
+    ) -> Result<(), ContentError> {
         let mut writer = Writer::new(self, 1, ProducerIndex(0));
         let mut bytes = 0;
         for sequence in 0..SAMPLES {
-            let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?;
+            let text = writer
+                .text(sequence, SAMPLE_UNIX_MS)
+                .map_err(|why| ContentError::new(location, why, "check the template"))?;
             allow_record(text.len());
             bytes += check(text)?;
             if bytes > SAMPLE_BYTES_MAX {
@@ -191,24 +276,38 @@ impl Content {
 
     fn check_template(&self, location: &str) -> Result<(), ContentError> {
         let invalid = |error: serde_json::Error| {
-            let hint = "put quotes around a placeholder that is text, as in \"{id}\", and check the commas";
-            ContentError::new(format!("{location}:{}", error.line()), format!("invalid JSON: {}", json_problem(&error)), hint)
+            let hint = "put quotes around a placeholder that is text, as in \"{id}\", and check \
+                        the commas";
+            ContentError::new(
+                format!("{location}:{}", error.line()),
+                format!("invalid JSON: {}", json_problem(&error)),
+                hint,
+            )
         };
         match self.values {
             ValueSource::Replay(_) => Ok(()),
-            ValueSource::Template(_) => self
-                .check_samples(location, |text| serde_json::from_slice::<serde::de::IgnoredAny>(text).map(|_| text.len()).map_err(invalid)),
+            ValueSource::Template(_) => self.check_samples(location, |text| {
+                serde_json::from_slice::<serde::de::IgnoredAny>(text)
+                    .map(|_| text.len())
+                    .map_err(invalid)
+            }),
         }
     }
 
     /// Finds out how the values write Avro's decimals, and checks that they match the schema.
-    fn checked_encoder(&self, location: &str, mut encoder: Encoder, files: &PlanFiles) -> Result<Encoder, ContentError> {
+    fn checked_encoder(
+        &self,
+        location: &str,
+        mut encoder: Encoder,
+        files: &PlanFiles,
+    ) -> Result<Encoder, ContentError> {
         let hint = encoder.hint();
         if let FormatEncoder::Avro(avro) = &mut encoder.format
             && avro.has_decimals()
         {
             let mut are_bytes = false;
-            // An error ends this pass early. The next one reports it, unless it is only that of reading a number as bytes.
+            // An error ends this pass early. The next one reports it, unless it is only that of
+            // reading a number as bytes.
             let _ = self.check_values(location, hint, |value| {
                 are_bytes = are_bytes || avro.has_decimal_bytes(value)?;
                 Ok(value.len())
@@ -219,17 +318,26 @@ impl Content {
             return Ok(encoder);
         }
         let mut encoded = Vec::new();
-        self.check_values(location, hint, |value| encoder.check(value, &mut encoded).map(|()| encoded.len().max(value.len())))?;
+        self.check_values(location, hint, |value| {
+            encoder
+                .check(value, &mut encoded)
+                .map(|()| encoded.len().max(value.len()))
+        })?;
         Ok(encoder)
     }
 }
 
 fn looks_like_json(text: &str) -> bool {
-    text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'))
+    text.trim_start()
+        .strip_prefix('{')
+        .is_some_and(|rest| rest.trim_start().starts_with('"'))
 }
 
 /// The error message without its position, which refers to one record and not to the file.
 fn json_problem(error: &serde_json::Error) -> String {
     let text = error.to_string();
-    text.split(" at line ").next().unwrap_or_default().to_owned()
+    text.split(" at line ")
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }

@@ -40,16 +40,36 @@ impl Placeholders<'_> {
                 Piece::Uuid => {
                     // Changing the first digit ensures that it never looks like a record ID.
                     let high = self.draw() & !0xf000 | 0x4000;
-                    let high = if high >> 48 == 0x9092 { high ^ 1 << 60 } else { high };
+                    let high = if high >> 48 == 0x9092 {
+                        high ^ 1 << 60
+                    } else {
+                        high
+                    };
                     out.extend_from_slice(&uuid_text(high, self.draw() >> 2 | 2 << 62));
                 }
                 Piece::Timestamp => put_number(out, self.unix_ms, 0),
                 // Writing to a vector cannot fail.
-                Piece::IsoTimestamp => _ = write!(out, "{:.3}", jiff::Timestamp::from_millisecond(self.unix_ms).unwrap_or_default()),
-                Piece::Number { low, high, decimals } => {
-                    put_number(out, low.wrapping_add_unsigned(self.below(u128::from(high.abs_diff(*low)) + 1)), *decimals);
+                Piece::IsoTimestamp => {
+                    _ = write!(
+                        out,
+                        "{:.3}",
+                        jiff::Timestamp::from_millisecond(self.unix_ms).unwrap_or_default()
+                    )
                 }
-                Piece::Choice(choices) => out.extend_from_slice(choices[self.below(choices.len() as u128) as usize].as_bytes()),
+                Piece::Number {
+                    low,
+                    high,
+                    decimals,
+                } => {
+                    put_number(
+                        out,
+                        low.wrapping_add_unsigned(self.below(u128::from(high.abs_diff(*low)) + 1)),
+                        *decimals,
+                    );
+                }
+                Piece::Choice(choices) => out.extend_from_slice(
+                    choices[self.below(choices.len() as u128) as usize].as_bytes(),
+                ),
             }
         }
     }
@@ -66,7 +86,10 @@ fn put_number(out: &mut Vec<u8>, number: i64, decimals: usize) {
     if number < 0 {
         out.push(b'-');
     }
-    out.resize(out.len() + (decimals + 1).saturating_sub(digits.len()), b'0');
+    out.resize(
+        out.len() + (decimals + 1).saturating_sub(digits.len()),
+        b'0',
+    );
     out.extend_from_slice(digits);
     out.insert(out.len() - decimals, b'.');
 }

@@ -1,4 +1,5 @@
-//! Divides a file into its records: lines, rows of a table, or JSON values that follow each other or fill one array.
+//! Divides a file into its records: lines, rows of a table, or JSON values that follow each other
+//! or fill one array.
 
 use std::io::{BufRead, BufReader, Read};
 use std::sync::Arc;
@@ -32,7 +33,10 @@ enum State {
 impl ScanPosition {
     /// The start of a file in which an array is a record, and does not hold the records.
     pub(super) fn outside_array() -> Self {
-        Self { state: State::Values, ..Self::default() }
+        Self {
+            state: State::Values,
+            ..Self::default()
+        }
     }
 }
 
@@ -62,8 +66,19 @@ pub(super) struct Scanner {
 
 impl Scanner {
     pub(super) fn new(source: FileSource, framing: Framing, position: ScanPosition) -> Self {
-        let reader = BufReader::with_capacity(BUFFER_BYTES, Reader { source, offset: position.offset });
-        Self { reader, framing, position, line: 0 }
+        let reader = BufReader::with_capacity(
+            BUFFER_BYTES,
+            Reader {
+                source,
+                offset: position.offset,
+            },
+        );
+        Self {
+            reader,
+            framing,
+            position,
+            line: 0,
+        }
     }
 
     /// Replaces `record` by the next one. Returns whether there was one.
@@ -76,7 +91,8 @@ impl Scanner {
         }
     }
 
-    /// Outside quotes, either kind of line end ends a row: Excel for Mac writes one between rows, and the other within fields.
+    /// Outside quotes, either kind of line end ends a row: Excel for Mac writes one between rows,
+    /// and the other within fields.
     fn next_row(&mut self, table: &Table, record: &mut Vec<u8>) -> Result<bool, String> {
         while self.peek()?.is_some() {
             self.line = self.position.lines + 1;
@@ -93,7 +109,9 @@ impl Scanner {
                 record.push(byte);
             }
             if quoting == Quoting::Quoted {
-                return Err("the row that begins here has a field without its closing quote".to_owned());
+                return Err(
+                    "the row that begins here has a field without its closing quote".to_owned(),
+                );
             }
             if !table.skips(record) {
                 return Ok(true);
@@ -126,7 +144,12 @@ impl Scanner {
     }
 
     fn peek(&mut self) -> Result<Option<u8>, String> {
-        Ok(self.reader.fill_buf().map_err(|error| error.to_string())?.first().copied())
+        Ok(self
+            .reader
+            .fill_buf()
+            .map_err(|error| error.to_string())?
+            .first()
+            .copied())
     }
 
     fn advance(&mut self, byte: u8) {
@@ -144,7 +167,9 @@ impl Scanner {
                 (State::Start, b'[') => self.position.state = State::InArray,
                 (State::InArray, b']') => self.position.state = State::AfterArray,
                 (State::InArray | State::Values, b',') => {}
-                (State::AfterArray, _) => return Err("there is more after the array that holds the records".to_owned()),
+                (State::AfterArray, _) => {
+                    return Err("there is more after the array that holds the records".to_owned());
+                }
                 (State::Start, _) => {
                     self.position.state = State::Values;
                     return Ok(true);
@@ -153,7 +178,11 @@ impl Scanner {
             }
             self.advance(byte);
         }
-        if self.position.state == State::InArray { Err("the array has no closing `]`".to_owned()) } else { Ok(false) }
+        if self.position.state == State::InArray {
+            Err("the array has no closing `]`".to_owned())
+        } else {
+            Ok(false)
+        }
     }
 
     fn next_value(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
@@ -162,11 +191,15 @@ impl Scanner {
         }
         let mut nesting = Nesting::default();
         let mut has_ended = false;
-        while !has_ended && let buffer @ [_, ..] = self.reader.fill_buf().map_err(|error| error.to_string())? {
+        while !has_ended
+            && let buffer @ [_, ..] = self.reader.fill_buf().map_err(|error| error.to_string())?
+        {
             let mut taken = 0;
             for &byte in buffer {
                 let is_line_end = byte == self.framing.line_end;
-                let ends_scalar = nesting.is_outside() && record.len() + taken > 0 && (byte.is_ascii_whitespace() || b",]".contains(&byte));
+                let ends_scalar = nesting.is_outside()
+                    && record.len() + taken > 0
+                    && (byte.is_ascii_whitespace() || b",]".contains(&byte));
                 // Leave it to the JSON parser to report a string that spans lines.
                 has_ended = ends_scalar || (is_line_end && nesting.is_in_string);
                 if !has_ended {
@@ -191,5 +224,8 @@ impl Scanner {
 }
 
 fn too_long() -> String {
-    format!("the record that begins here has no end within {} MiB", RECORD_BYTES_MAX >> 20)
+    format!(
+        "the record that begins here has no end within {} MiB",
+        RECORD_BYTES_MAX >> 20
+    )
 }

@@ -42,8 +42,13 @@ pub(crate) struct Writer<C = Arc<Content>> {
 
 /// The cursor's record with the CRC-32C of its value, if it was decoded when its file was opened.
 #[inline]
-fn decoded<'a>(content: &'a Content, cursor: Option<&ReplayCursor>) -> Option<&'a (FileRecord, u32)> {
-    let ValueSource::Replay(replay) = &content.values else { return None };
+fn decoded<'a>(
+    content: &'a Content,
+    cursor: Option<&ReplayCursor>,
+) -> Option<&'a (FileRecord, u32)> {
+    let ValueSource::Replay(replay) = &content.values else {
+        return None;
+    };
     Some(&replay.decoded[cursor?.decoded_at?])
 }
 
@@ -66,23 +71,48 @@ impl<C: Deref<Target = Content>> Writer<C> {
         }
     }
 
-    /// Generates a record without encoding it, and returns its value. Sequence numbers must be consecutive from 0.
+    /// Generates a record without encoding it, and returns its value. Sequence numbers must be
+    /// consecutive from 0.
     #[inline]
     pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
-        let Content { spec, producers, topics, values, .. } = &*self.content;
+        let Content {
+            spec,
+            producers,
+            topics,
+            values,
+            ..
+        } = &*self.content;
         if let ValueSource::Replay(replay) = values {
-            self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, &mut self.own_record)?;
+            self.cursor
+                .get_or_insert_with(|| replay.cursor(self.producer.0, *producers))
+                .next(replay, &mut self.own_record)?;
         }
         let shared = decoded(&self.content, self.cursor.as_ref()).map(|(record, _)| record);
-        self.id = RecordId { author: self.author, sequence }.text();
+        self.id = RecordId {
+            author: self.author,
+            sequence,
+        }
+        .text();
         let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
-        let mut placeholders = render::Placeholders { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
+        let mut placeholders = render::Placeholders {
+            id: &self.id,
+            counter,
+            unix_ms,
+            random: mix(self.seed ^ mix(sequence)),
+        };
         if let Some(template) = &spec.key {
             placeholders.render(template, &[], self.own_key.get_or_insert_default());
         } else if let Some(keys) = &mut self.keys {
-            keys.key(sequence / topics).clone_into(self.own_key.get_or_insert_default());
+            keys.key(sequence / topics)
+                .clone_into(self.own_key.get_or_insert_default());
         }
-        let key = self.own_key.as_deref().or(shared.map_or(&self.own_record.key, |record| &record.key).as_deref()).unwrap_or_default();
+        let key = self
+            .own_key
+            .as_deref()
+            .or(shared
+                .map_or(&self.own_record.key, |record| &record.key)
+                .as_deref())
+            .unwrap_or_default();
         if let ValueSource::Template(template) = values {
             placeholders.render(template, key, &mut self.own_record.value);
         }
@@ -92,9 +122,15 @@ impl<C: Deref<Target = Content>> Writer<C> {
         Ok(&shared.unwrap_or(&self.own_record).value)
     }
 
-    /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error never quotes the record.
+    /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error
+    /// never quotes the record.
     #[inline]
-    pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
+    pub(crate) fn write(
+        &mut self,
+        sequence: u64,
+        unix_ms: i64,
+        due_us: Option<i64>,
+    ) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
         let Content { spec, encoder, .. } = &*self.content;
         let shared = decoded(&self.content, self.cursor.as_ref());
@@ -109,7 +145,8 @@ impl<C: Deref<Target = Content>> Writer<C> {
             value_crc = None;
         }
         let due_us = due_us.filter(|_| spec.has_id_header);
-        self.headers.begin(record.headers.len() + spec.headers.len() + usize::from(due_us.is_some()));
+        self.headers
+            .begin(record.headers.len() + spec.headers.len() + usize::from(due_us.is_some()));
         for (name, value) in &record.headers {
             self.headers.push(name, value.as_deref());
         }
@@ -117,7 +154,11 @@ impl<C: Deref<Target = Content>> Writer<C> {
             self.headers.push(name.as_bytes(), Some(value));
         }
         if let Some(due_us) = due_us {
-            let header = id::header(&self.id, due_us, value_crc.unwrap_or_else(|| crc32c::crc32c(value)));
+            let header = id::header(
+                &self.id,
+                due_us,
+                value_crc.unwrap_or_else(|| crc32c::crc32c(value)),
+            );
             self.headers.push(ID_HEADER.as_bytes(), Some(&header));
         }
         Ok(())
@@ -126,10 +167,28 @@ impl<C: Deref<Target = Content>> Writer<C> {
     #[inline]
     pub(crate) fn written(&self) -> Written<'_> {
         let shared = decoded(&self.content, self.cursor.as_ref());
-        let FileRecord { key, value, is_tombstone, .. } = shared.map_or(&self.own_record, |(record, _)| record);
-        let value = if self.content.encoder.is_some() && !is_tombstone { &self.encoded } else { value };
-        let value = if *is_tombstone { None } else { Some(value.as_slice()) };
+        let FileRecord {
+            key,
+            value,
+            is_tombstone,
+            ..
+        } = shared.map_or(&self.own_record, |(record, _)| record);
+        let value = if self.content.encoder.is_some() && !is_tombstone {
+            &self.encoded
+        } else {
+            value
+        };
+        let value = if *is_tombstone {
+            None
+        } else {
+            Some(value.as_slice())
+        };
         let key = self.own_key.as_deref().or(key.as_deref());
-        Written { key, value, headers: self.headers.headers(), id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
+        Written {
+            key,
+            value,
+            headers: self.headers.headers(),
+            id: Some(&self.id).filter(|_| self.content.spec.has_id_header),
+        }
     }
 }

@@ -39,14 +39,21 @@ pub(super) struct State {
     pub(super) uncommitted: Option<TopicPartitionList>,
     from_followers: Option<u64>,
     evidence: ClientEvidence,
-    /// The smallest difference between the arrival of statistics and their timestamp. They queue while the member does not poll.
+    /// The smallest difference between the arrival of statistics and their timestamp. They queue
+    /// while the member does not poll.
     statistics_offset_us: Option<i64>,
 }
 
 impl Callbacks {
     pub(super) fn new(host: &Host, settings: &Settings, copier: Option<Copier>) -> Self {
         let state = Mutex::default();
-        Self { host: host.clone(), on_assign: settings.on_assign, commit: settings.commit, copier: copier.map(Mutex::new), state }
+        Self {
+            host: host.clone(),
+            on_assign: settings.on_assign,
+            commit: settings.commit,
+            copier: copier.map(Mutex::new),
+            state,
+        }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -55,8 +62,13 @@ impl Callbacks {
 
     pub(super) fn report_positions(&self, list: &TopicPartitionList) {
         let mut state = self.state();
-        let idle = std::mem::take(&mut state.idle).into_iter().map(|(partition, offset)| Position { partition, offset });
-        self.host.report(MemberEvent::Positions { offsets: idle.chain(positions(list)).collect(), from_followers: state.from_followers });
+        let idle = std::mem::take(&mut state.idle)
+            .into_iter()
+            .map(|(partition, offset)| Position { partition, offset });
+        self.host.report(MemberEvent::Positions {
+            offsets: idle.chain(positions(list)).collect(),
+            from_followers: state.from_followers,
+        });
     }
 
     fn observe(&self, add: impl FnOnce(&mut ClientEvidence)) {
@@ -66,20 +78,31 @@ impl Callbacks {
     }
 
     /// Does nothing for a group without `output`.
-    pub(super) fn with_copier<T: Default>(&self, call: impl FnOnce(&mut Copier) -> KafkaResult<T>) -> KafkaResult<T> {
-        self.copier.as_ref().map_or(Ok(T::default()), |copier| call(&mut copier.lock()))
+    pub(super) fn with_copier<T: Default>(
+        &self,
+        call: impl FnOnce(&mut Copier) -> KafkaResult<T>,
+    ) -> KafkaResult<T> {
+        self.copier
+            .as_ref()
+            .map_or(Ok(T::default()), |copier| call(&mut copier.lock()))
     }
 }
 
 /// The generation in the log line of a successful JoinGroup response.
 fn generation(line: &str) -> Option<i32> {
-    let (number, _) = line.split_once("JoinGroup response: GenerationId ")?.1.split_once(',')?;
+    let (number, _) = line
+        .split_once("JoinGroup response: GenerationId ")?
+        .1
+        .split_once(',')?;
     number.parse().ok().filter(|generation| *generation > 0)
 }
 
 fn brokers(statistics: &Statistics) -> BTreeMap<&str, BrokerStatistics<'_>> {
     let window = |window: Option<&rdkafka::statistics::Window>| {
-        window.map_or_else(Window::default, |window| Window { cnt: window.cnt.unsigned_abs(), max: window.max.unsigned_abs() })
+        window.map_or_else(Window::default, |window| Window {
+            cnt: window.cnt.unsigned_abs(),
+            max: window.max.unsigned_abs(),
+        })
     };
     let mut brokers = BTreeMap::new();
     for (name, broker) in &statistics.brokers {
@@ -121,31 +144,45 @@ impl ClientContext for Callbacks {
         let mut state = self.state();
         let mut from_followers = 0;
         for (name, topic) in &statistics.topics {
-            for entry in topic.partitions.values().filter(|entry| entry.fetch_state == "active") {
+            for entry in topic
+                .partitions
+                .values()
+                .filter(|entry| entry.fetch_state == "active")
+            {
                 from_followers += u64::from(entry.broker >= 0 && entry.broker != entry.leader);
                 if entry.rxmsgs == 0 && entry.next_offset >= 0 {
                     state.idle.insert(
-                        TopicPartition { topic: name.as_str().into(), partition: PartitionIndex(entry.partition) },
+                        TopicPartition {
+                            topic: name.as_str().into(),
+                            partition: PartitionIndex(entry.partition),
+                        },
                         entry.next_offset,
                     );
                 }
             }
         }
         state.from_followers = Some(from_followers);
-        let offset_us = (self.host.clock.now().0.cast_signed() - statistics.ts).min(state.statistics_offset_us.unwrap_or(i64::MAX));
+        let offset_us = (self.host.clock.now().0.cast_signed() - statistics.ts)
+            .min(state.statistics_offset_us.unwrap_or(i64::MAX));
         state.statistics_offset_us = Some(offset_us);
-        state.evidence.statistics(statistics.ts, &brokers(&statistics));
+        state
+            .evidence
+            .statistics(statistics.ts, &brokers(&statistics));
         Host::observed(statistics.ts + offset_us, state.evidence.take());
     }
 }
 
 impl ConsumerContext for Callbacks {
     fn pre_rebalance(&self, consumer: &Consumer, rebalance: &Rebalance<'_>) {
-        let named = |list: &TopicPartitionList| list.elements().iter().map(partition).collect::<Vec<_>>();
+        let named =
+            |list: &TopicPartitionList| list.elements().iter().map(partition).collect::<Vec<_>>();
         match rebalance {
             Rebalance::Assign(list) => {
                 let loading = list.count() > 0 && !self.on_assign.is_zero();
-                self.host.report(MemberEvent::PartitionsAssigned { partitions: named(list), loading });
+                self.host.report(MemberEvent::PartitionsAssigned {
+                    partitions: named(list),
+                    loading,
+                });
                 if loading {
                     self.host.sleep(self.on_assign);
                     self.host.report(MemberEvent::StateLoaded);
@@ -157,20 +194,28 @@ impl ConsumerContext for Callbacks {
                 }
                 let uncommitted = self.state().uncommitted.take();
                 if let Some(offsets) = uncommitted {
-                    self.host.committed(&consumer.commit(&offsets, CommitMode::Sync), &offsets);
+                    self.host
+                        .committed(&consumer.commit(&offsets, CommitMode::Sync), &offsets);
                 }
                 for partition in &named(list) {
                     self.state().first_polled.remove(partition);
                 }
                 self.state().revoked.extend(named(list));
-                self.host.report(MemberEvent::PartitionsRevoked { partitions: named(list) });
+                self.host.report(MemberEvent::PartitionsRevoked {
+                    partitions: named(list),
+                });
             }
-            Rebalance::Error(error) => self.host.report(MemberEvent::ClientError { error: super::host::name_of(error) }),
+            Rebalance::Error(error) => self.host.report(MemberEvent::ClientError {
+                error: super::host::name_of(error),
+            }),
         }
     }
 
     fn commit_callback(&self, result: KafkaResult<()>, offsets: &TopicPartitionList) {
-        let had_nothing = matches!(result, Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)));
+        let had_nothing = matches!(
+            result,
+            Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset))
+        );
         if self.commit == Commit::Auto && !had_nothing {
             self.host.committed(&result, offsets);
         }

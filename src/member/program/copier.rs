@@ -74,31 +74,65 @@ impl Copier {
         let host = host.clone();
         let group = settings.group.clone();
         let topic = topic.clone();
-        Ok(Self { host, producer: connect(&config)?, config, group, topic, spec: settings.transaction, open: None, count: 0, last: None })
+        Ok(Self {
+            host,
+            producer: connect(&config)?,
+            config,
+            group,
+            topic,
+            spec: settings.transaction,
+            open: None,
+            count: 0,
+            last: None,
+        })
     }
 
-    pub(super) fn copy(&mut self, records: &[BorrowedMessage<'_>], offsets: &Offsets) -> KafkaResult<()> {
+    pub(super) fn copy(
+        &mut self,
+        records: &[BorrowedMessage<'_>],
+        offsets: &Offsets,
+    ) -> KafkaResult<()> {
         let mut result = Ok(());
         if let (Some(spec), None) = (self.spec, &self.open) {
-            self.open = Some(OpenTransaction { began: self.host.clock.now(), offsets: Offsets::new(), commits: !spec.aborts(self.count) });
+            self.open = Some(OpenTransaction {
+                began: self.host.clock.now(),
+                offsets: Offsets::new(),
+                commits: !spec.aborts(self.count),
+            });
             self.count += 1;
             result = self.producer.begin_transaction();
         }
         let result = result.and_then(|()| records.iter().try_for_each(|record| self.send(record)));
-        let Some(open) = &mut self.open else { return result };
+        let Some(open) = &mut self.open else {
+            return result;
+        };
         open.offsets.extend(offsets.clone());
         if let Err(error) = result {
             open.commits = false;
-            self.host.report(MemberEvent::ClientError { error: name_of(&error) });
+            self.host.report(MemberEvent::ClientError {
+                error: name_of(&error),
+            });
         }
         Ok(())
     }
 
     fn send(&self, record: &BorrowedMessage<'_>) -> KafkaResult<()> {
-        let key = format!("{COPY_KEY_PREFIX}{}/{}/{}/{}", self.group, record.topic(), record.partition(), record.offset());
+        let key = format!(
+            "{COPY_KEY_PREFIX}{}/{}/{}/{}",
+            self.group,
+            record.topic(),
+            record.partition(),
+            record.offset()
+        );
         loop {
-            match self.producer.send(BaseRecord::to(self.topic.as_str()).key(&key).payload(record.payload().unwrap_or_default())) {
-                Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _)) => std::thread::sleep(Duration::from_millis(1)),
+            match self.producer.send(
+                BaseRecord::to(self.topic.as_str())
+                    .key(&key)
+                    .payload(record.payload().unwrap_or_default()),
+            ) {
+                Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _)) => {
+                    std::thread::sleep(Duration::from_millis(1))
+                }
                 result => return result.map_err(|(error, _)| error),
             }
         }
@@ -112,7 +146,14 @@ impl Copier {
 
     /// Ends the open transaction, if any, together with the offsets of its input.
     pub(super) fn end(&mut self, consumer: &Consumer, may_commit: bool) {
-        let Some(OpenTransaction { began, offsets, commits }) = self.open.take() else { return };
+        let Some(OpenTransaction {
+            began,
+            offsets,
+            commits,
+        }) = self.open.take()
+        else {
+            return;
+        };
         let outcome = match list(&offsets).ok().filter(|_| commits && may_commit) {
             Some(offsets) => {
                 self.host.committing();
@@ -120,38 +161,72 @@ impl Copier {
                 self.host.committed(&result, &offsets);
                 outcome
             }
-            None => transaction::end(&*self.producer, false, &never).unwrap_or(TransactionOutcome::Indeterminate),
+            None => transaction::end(&*self.producer, false, &never)
+                .unwrap_or(TransactionOutcome::Indeterminate),
         };
-        self.host.report(MemberEvent::TransactionEnded { outcome, duration_us: self.host.clock.now().0 - began.0 });
+        self.host.report(MemberEvent::TransactionEnded {
+            outcome,
+            duration_us: self.host.clock.now().0 - began.0,
+        });
         self.last = Some(outcome);
     }
 
-    /// librdkafka 2.12 ignores the timeout of `send_offsets_to_transaction` while the group coordinator in its cache is down, and can wait
-    /// forever. The call therefore has its own thread, which is abandoned with its producer when the transaction has timed out.
-    fn commit(&self, consumer: &Consumer, offsets: &TopicPartitionList) -> (TransactionOutcome, KafkaResult<()>) {
+    /// librdkafka 2.12 ignores the timeout of `send_offsets_to_transaction` while the group
+    /// coordinator in its cache is down, and can wait forever. The call therefore has its own
+    /// thread, which is abandoned with its producer when the transaction has timed out.
+    fn commit(
+        &self,
+        consumer: &Consumer,
+        offsets: &TopicPartitionList,
+    ) -> (TransactionOutcome, KafkaResult<()>) {
         let (tx, rx) = mpsc::channel();
         let producer = Arc::clone(&self.producer);
         let offsets = offsets.clone();
-        let group = consumer.group_metadata().ok_or(KafkaError::ConsumerCommit(RDKafkaErrorCode::UnknownGroup));
-        std::thread::spawn(move || tx.send(group.and_then(|group| producer.send_offsets_to_transaction(&offsets, &group, None))));
-        let Ok(sent) = rx.recv_timeout(self.spec.map_or(Duration::ZERO, |spec| spec.timeout)) else {
-            return (TransactionOutcome::Indeterminate, Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::OperationTimedOut)));
+        let group = consumer
+            .group_metadata()
+            .ok_or(KafkaError::ConsumerCommit(RDKafkaErrorCode::UnknownGroup));
+        std::thread::spawn(move || {
+            tx.send(
+                group
+                    .and_then(|group| producer.send_offsets_to_transaction(&offsets, &group, None)),
+            )
+        });
+        let Ok(sent) = rx.recv_timeout(self.spec.map_or(Duration::ZERO, |spec| spec.timeout))
+        else {
+            return (
+                TransactionOutcome::Indeterminate,
+                Err(KafkaError::ConsumerCommit(
+                    RDKafkaErrorCode::OperationTimedOut,
+                )),
+            );
         };
         match transaction::end(&*self.producer, sent.is_ok(), &never) {
             Ok(TransactionOutcome::Committed) => (TransactionOutcome::Committed, Ok(())),
-            Ok(outcome) => (outcome, sent.and(Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::Fail)))),
+            Ok(outcome) => (
+                outcome,
+                sent.and(Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::Fail))),
+            ),
             Err(error) => (TransactionOutcome::Indeterminate, Err(error)),
         }
     }
 
-    /// Ends a transaction that is due. Returns whether the consumer must return to its committed offsets.
+    /// Ends a transaction that is due. Returns whether the consumer must return to its committed
+    /// offsets.
     pub(super) fn must_rewind(&mut self, consumer: &Consumer) -> KafkaResult<bool> {
-        if self.open.as_ref().zip(self.spec).is_some_and(|(open, spec)| self.host.clock.now() >= open.began + spec.duration) {
+        if self
+            .open
+            .as_ref()
+            .zip(self.spec)
+            .is_some_and(|(open, spec)| self.host.clock.now() >= open.began + spec.duration)
+        {
             self.end(consumer, true);
         }
         if self.last == Some(TransactionOutcome::Indeterminate) {
             self.producer = connect(&self.config)?;
         }
-        Ok(self.last.take().is_some_and(|outcome| outcome != TransactionOutcome::Committed))
+        Ok(self
+            .last
+            .take()
+            .is_some_and(|outcome| outcome != TransactionOutcome::Committed))
     }
 }

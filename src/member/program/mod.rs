@@ -1,7 +1,7 @@
 //! `chaos member`: the poll loop of a librdkafka group member.
 //!
-//! Writing a `records_consumed` line is the last part of processing a record, and precedes any commit of it. The pipe keeps what was
-//! written, so the count is exact after SIGKILL.
+//! Writing a `records_consumed` line is the last part of processing a record, and precedes any
+//! commit of it. The pipe keeps what was written, so the count is exact after SIGKILL.
 
 mod callbacks;
 mod copier;
@@ -38,21 +38,47 @@ type Consumer = BaseConsumer<Callbacks>;
 
 pub(crate) fn consumer_config(properties: &BTreeMap<String, String>) -> ClientConfig {
     let mut config = ClientConfig::new();
-    // Only the debug log has the generation, and only the statistics show where and from which offset a partition is fetched.
-    config.set("enable.auto.offset.store", "false").set("debug", "cgrp").set_log_level(RDKafkaLogLevel::Debug);
+    // Only the debug log has the generation, and only the statistics show where and from which
+    // offset a partition is fetched.
+    config
+        .set("enable.auto.offset.store", "false")
+        .set("debug", "cgrp")
+        .set_log_level(RDKafkaLogLevel::Debug);
     config.set("statistics.interval.ms", "1000");
-    config.extend(properties.clone().into_iter().filter(|(name, _)| name != MAX_POLL_RECORDS.0));
+    config.extend(
+        properties
+            .clone()
+            .into_iter()
+            .filter(|(name, _)| name != MAX_POLL_RECORDS.0),
+    );
     config
 }
 
 /// Runs until SIGTERM.
 pub(crate) fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let (host, settings) = Host::connect()?;
-    let copier = settings.output.as_ref().map(|topic| Copier::new(topic, &settings, &host)).transpose()?;
-    let consumer: Consumer = consumer_config(&settings.consumer).create_with_context(Callbacks::new(&host, &settings, copier))?;
-    consumer.subscribe(&settings.topics.iter().map(|topic| &*topic.0).collect::<Vec<_>>())?;
-    host.report(MemberEvent::StartupComplete { version: Some(rdkafka::util::get_rdkafka_version().1) });
-    let member = Member { consumer: &consumer, settings: &settings, host: &host };
+    let copier = settings
+        .output
+        .as_ref()
+        .map(|topic| Copier::new(topic, &settings, &host))
+        .transpose()?;
+    let consumer: Consumer = consumer_config(&settings.consumer)
+        .create_with_context(Callbacks::new(&host, &settings, copier))?;
+    consumer.subscribe(
+        &settings
+            .topics
+            .iter()
+            .map(|topic| &*topic.0)
+            .collect::<Vec<_>>(),
+    )?;
+    host.report(MemberEvent::StartupComplete {
+        version: Some(rdkafka::util::get_rdkafka_version().1),
+    });
+    let member = Member {
+        consumer: &consumer,
+        settings: &settings,
+        host: &host,
+    };
     let consumed = std::thread::scope(|scope| {
         if settings.commit == Commit::Async {
             scope.spawn(|| member.commit_in_background());
@@ -77,7 +103,12 @@ struct Member<'a> {
 
 impl<'a> Member<'a> {
     fn consume(&self) -> KafkaResult<()> {
-        let limit = self.settings.consumer.get(MAX_POLL_RECORDS.0).and_then(|limit| limit.parse().ok()).unwrap_or(MAX_POLL_RECORDS.1);
+        let limit = self
+            .settings
+            .consumer
+            .get(MAX_POLL_RECORDS.0)
+            .and_then(|limit| limit.parse().ok())
+            .unwrap_or(MAX_POLL_RECORDS.1);
         let mut batch = Vec::new();
         let mut positions_at = Moment(0);
         while !self.host.is_stopping() {
@@ -87,28 +118,40 @@ impl<'a> Member<'a> {
             }
             batch.clear();
             if self.host.clock.now() >= positions_at && !self.host.is_stopping() {
-                self.consumer.context().report_positions(&self.consumer.position()?);
+                self.consumer
+                    .context()
+                    .report_positions(&self.consumer.position()?);
                 positions_at = self.host.clock.now() + POSITIONS_INTERVAL;
             }
         }
         Ok(())
     }
 
-    /// A rebalance ends the batch, and the records of revoked partitions are left to their next owner.
+    /// A rebalance ends the batch, and the records of revoked partitions are left to their next
+    /// owner.
     fn poll(&self, batch: &mut Vec<BorrowedMessage<'a>>, limit: usize) -> KafkaResult<()> {
         while batch.len() < limit {
-            match self.consumer.poll(if batch.is_empty() { POLL_TIMEOUT } else { Duration::ZERO }) {
+            match self.consumer.poll(if batch.is_empty() {
+                POLL_TIMEOUT
+            } else {
+                Duration::ZERO
+            }) {
                 Some(Ok(record)) => batch.push(record),
                 Some(Err(error @ KafkaError::MessageConsumptionFatal(_))) => return Err(error),
                 Some(Err(error)) => {
-                    self.host.report(MemberEvent::ClientError { error: host::name_of(&error) });
+                    self.host.report(MemberEvent::ClientError {
+                        error: host::name_of(&error),
+                    });
                     break;
                 }
                 None => break,
             }
         }
         for revoked in std::mem::take(&mut self.consumer.context().state().revoked) {
-            batch.retain(|record| record.partition() != revoked.partition.0 || record.topic() != revoked.topic.as_str());
+            batch.retain(|record| {
+                record.partition() != revoked.partition.0
+                    || record.topic() != revoked.topic.as_str()
+            });
         }
         if self.settings.commit == Commit::Transaction {
             let mut state = self.consumer.context().state();
@@ -120,11 +163,14 @@ impl<'a> Member<'a> {
     }
 
     fn process(&self, batch: &[BorrowedMessage<'_>]) -> KafkaResult<()> {
-        let Settings { commit, process, .. } = *self.settings;
+        let Settings {
+            commit, process, ..
+        } = *self.settings;
         if batch.is_empty() {
             return Ok(());
         }
-        if commit == Commit::BeforeProcessing && !self.commit(&list(&next_offsets(&ranges(batch)))?) {
+        if commit == Commit::BeforeProcessing && !self.commit(&list(&next_offsets(&ranges(batch)))?)
+        {
             return self.seek(&first_offsets(&ranges(batch)));
         }
         let mut done = Offsets::new();
@@ -134,8 +180,13 @@ impl<'a> Member<'a> {
             (records, rest) = rest.split_at(if process.is_zero() { rest.len() } else { 1 });
             let partitions = ranges(records);
             let offsets = next_offsets(&partitions);
-            self.host.report(MemberEvent::RecordsConsumed { count: records.len() as u64, partitions });
-            self.consumer.context().with_copier(|copier| copier.copy(records, &offsets))?;
+            self.host.report(MemberEvent::RecordsConsumed {
+                count: records.len() as u64,
+                partitions,
+            });
+            self.consumer
+                .context()
+                .with_copier(|copier| copier.copy(records, &offsets))?;
             if !self.settle()? {
                 return Ok(());
             }
@@ -147,9 +198,14 @@ impl<'a> Member<'a> {
         if commit == Commit::Transaction || commit == Commit::BeforeProcessing && rest.is_empty() {
             return Ok(());
         }
-        // Positions cover all partitions and carry leader epochs, but after SIGTERM in mid-batch they are too far ahead.
+        // Positions cover all partitions and carry leader epochs, but after SIGTERM in mid-batch
+        // they are too far ahead.
         done.extend(first_offsets(&ranges(rest)));
-        let offsets = if rest.is_empty() { self.consumer.position()? } else { list(&done)? };
+        let offsets = if rest.is_empty() {
+            self.consumer.position()?
+        } else {
+            list(&done)?
+        };
         match commit {
             // This fails only for partitions that are no longer assigned.
             Commit::Auto => _ = self.consumer.store_offsets(&offsets),
@@ -166,12 +222,14 @@ impl<'a> Member<'a> {
         result.is_ok()
     }
 
-    /// One commit is in flight at a time. A commit for every batch would queue without limit behind a slow coordinator.
+    /// One commit is in flight at a time. A commit for every batch would queue without limit behind
+    /// a slow coordinator.
     fn commit_in_background(&self) {
         while self.host.sleep(COMMIT_INTERVAL) {
             let uncommitted = self.consumer.context().state().uncommitted.take();
             if let Some(offsets) = uncommitted {
-                self.host.committed(&self.consumer.commit(&offsets, CommitMode::Sync), &offsets);
+                self.host
+                    .committed(&self.consumer.commit(&offsets, CommitMode::Sync), &offsets);
             }
         }
     }
@@ -182,20 +240,38 @@ impl<'a> Member<'a> {
         }
         let results = self.consumer.seek_partitions(list(offsets)?, None)?;
         // A partition that is not being fetched will start at its committed offset anyway.
-        let is_real = |error: &KafkaError| error.rdkafka_error_code() != Some(RDKafkaErrorCode::State);
-        results.elements().iter().filter_map(|entry| entry.error().err()).find(is_real).map_or(Ok(()), Err)
+        let is_real =
+            |error: &KafkaError| error.rdkafka_error_code() != Some(RDKafkaErrorCode::State);
+        results
+            .elements()
+            .iter()
+            .filter_map(|entry| entry.error().err())
+            .find(is_real)
+            .map_or(Ok(()), Err)
     }
 
-    /// Ends a transaction that is due. Returns false if it had to rewind, which invalidates the records already polled.
+    /// Ends a transaction that is due. Returns false if it had to rewind, which invalidates the
+    /// records already polled.
     fn settle(&self) -> KafkaResult<bool> {
-        if !self.consumer.context().with_copier(|copier| copier.must_rewind(self.consumer))? {
+        if !self
+            .consumer
+            .context()
+            .with_copier(|copier| copier.must_rewind(self.consumer))?
+        {
             return Ok(true);
         }
         while !self.host.is_stopping() && self.consumer.assignment()?.count() > 0 {
             let committed = self.consumer.committed(COMMITTED_TIMEOUT);
-            if let Some(committed) = committed.ok().filter(|all| all.elements().iter().all(|entry| entry.error().is_ok())) {
+            if let Some(committed) = committed
+                .ok()
+                .filter(|all| all.elements().iter().all(|entry| entry.error().is_ok()))
+            {
                 let mut offsets = self.consumer.context().state().first_polled.clone();
-                offsets.extend(positions(&committed).into_iter().map(|entry| (entry.partition, entry.offset)));
+                offsets.extend(
+                    positions(&committed)
+                        .into_iter()
+                        .map(|entry| (entry.partition, entry.offset)),
+                );
                 return self.seek(&offsets).map(|()| false);
             }
             self.host.sleep(POLL_TIMEOUT);

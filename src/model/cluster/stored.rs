@@ -1,6 +1,7 @@
 //! The stored form of the cluster's settings that are not broker properties.
 //!
-//! Stored `[existing]` tables and the digests of kept clusters hold them as entries among the broker properties.
+//! Stored `[existing]` tables and the digests of kept clusters hold them as entries among the
+//! broker properties.
 
 use std::collections::BTreeMap;
 
@@ -31,8 +32,17 @@ pub(crate) fn shown_properties(cluster: &ClusterConfig) -> BTreeMap<String, Stri
 
 /// The broker properties with all entries.
 pub(crate) fn encode(cluster: &ClusterConfig) -> BTreeMap<String, String> {
-    let entry = |Release { kafka, image }: &Release| image.as_ref().map_or_else(|| kafka.clone(), |image| format!("{kafka}={image}"));
-    let upgrades = cluster.upgrades.iter().map(entry).collect::<Vec<_>>().join(",");
+    let entry = |Release { kafka, image }: &Release| {
+        image
+            .as_ref()
+            .map_or_else(|| kafka.clone(), |image| format!("{kafka}={image}"))
+    };
+    let upgrades = cluster
+        .upgrades
+        .iter()
+        .map(entry)
+        .collect::<Vec<_>>()
+        .join(",");
     let entries = [
         cluster.image.as_deref().map(|image| (IMAGE, image)),
         (!cluster.upgrades.is_empty()).then_some((UPGRADES, &upgrades)),
@@ -40,20 +50,44 @@ pub(crate) fn encode(cluster: &ClusterConfig) -> BTreeMap<String, String> {
         cluster.uses_zookeeper.then_some(ZOOKEEPER),
     ];
     let mut config = shown_properties(cluster);
-    config.extend(entries.into_iter().flatten().map(|(name, value)| (name.to_owned(), value.to_owned())));
+    config.extend(
+        entries
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.to_owned(), value.to_owned())),
+    );
     config
 }
 
-/// The inverse of [`encode`]: replaces the broker properties, and every setting that can be an entry.
+/// The inverse of [`encode`]: replaces the broker properties, and every setting that can be an
+/// entry.
 pub(crate) fn decode(mut config: BTreeMap<String, String>, cluster: &mut ClusterConfig) {
     let release = |entry: &str| match entry.split_once('=') {
-        Some((kafka, image)) => Release { kafka: kafka.to_owned(), image: Some(image.to_owned()) },
-        None => Release { kafka: entry.to_owned(), image: None },
+        Some((kafka, image)) => Release {
+            kafka: kafka.to_owned(),
+            image: Some(image.to_owned()),
+        },
+        None => Release {
+            kafka: entry.to_owned(),
+            image: None,
+        },
     };
     cluster.image = config.remove(IMAGE);
-    cluster.racks = config.remove(RACKS).iter().flat_map(|list| list.split(',')).map(str::to_owned).collect();
-    cluster.upgrades = config.remove(UPGRADES).iter().flat_map(|list| list.split(',')).map(release).collect();
-    let mut take = |(name, value): (&str, &str)| config.get(name).is_some_and(|found| found == value) && config.remove(name).is_some();
+    cluster.racks = config
+        .remove(RACKS)
+        .iter()
+        .flat_map(|list| list.split(','))
+        .map(str::to_owned)
+        .collect();
+    cluster.upgrades = config
+        .remove(UPGRADES)
+        .iter()
+        .flat_map(|list| list.split(','))
+        .map(release)
+        .collect();
+    let mut take = |(name, value): (&str, &str)| {
+        config.get(name).is_some_and(|found| found == value) && config.remove(name).is_some()
+    };
     cluster.is_single_use = take(SINGLE_USE);
     cluster.uses_zookeeper = take(ZOOKEEPER);
     cluster.config = config;
@@ -73,7 +107,8 @@ mod tests {
             ("chaos:metadata", "zookeeper"),
             ("num.io.threads", "4"),
         ];
-        let stored = BTreeMap::from(entries.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let stored =
+            BTreeMap::from(entries.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let mut cluster = ClusterConfig::default();
         decode(stored.clone(), &mut cluster);
         assert_eq!(Vec::from_iter(cluster.config.keys()), ["num.io.threads"]);

@@ -8,29 +8,63 @@ use crate::grammar::words;
 use crate::model::BootstrapServer;
 use crate::step::scene::Scene;
 
-/// Reads the list. Its addresses must be on loopback, unless it names no broker and `allows_remote`.
-pub(super) fn read(fields: &Fields<'_>, allows_remote: bool, scene: &Scene<'_>) -> Option<Vec<BootstrapServer>> {
+/// Reads the list. Its addresses must be on loopback, unless it names no broker and
+/// `allows_remote`.
+pub(super) fn read(
+    fields: &Fields<'_>,
+    allows_remote: bool,
+    scene: &Scene<'_>,
+) -> Option<Vec<BootstrapServer>> {
     let texts = fields.texts("bootstrap")?;
     if texts.is_empty() {
-        fields.reject("bootstrap", "`bootstrap` must not be empty", "omit it to use the cluster's bootstrap servers");
+        fields.reject(
+            "bootstrap",
+            "`bootstrap` must not be empty",
+            "omit it to use the cluster's bootstrap servers",
+        );
     }
-    let allows_remote = allows_remote && texts.iter().all(|text| BootstrapServer::broker_in(text.value).is_none());
-    Some(texts.into_iter().filter_map(|text| entry(text, allows_remote, scene)).collect())
+    let allows_remote = allows_remote
+        && texts
+            .iter()
+            .all(|text| BootstrapServer::broker_in(text.value).is_none());
+    Some(
+        texts
+            .into_iter()
+            .filter_map(|text| entry(text, allows_remote, scene))
+            .collect(),
+    )
 }
 
 fn entry(text: At<&str>, allows_remote: bool, scene: &Scene<'_>) -> Option<BootstrapServer> {
     if let Some(broker) = BootstrapServer::broker_in(text.value) {
-        return scene.broker(&At { value: broker.into(), span: text.span }).map(BootstrapServer::Broker);
+        return scene
+            .broker(&At {
+                value: broker.into(),
+                span: text.span,
+            })
+            .map(BootstrapServer::Broker);
     }
     let (message, hint) = match words::host_port(text.value) {
-        Some(address) if allows_remote || is_loopback(&address.host) => return Some(BootstrapServer::Address(address)),
-        Some(_) => ("is not a loopback address", "for a dead address, use a closed local port such as \"127.0.0.1:9\""),
-        None => ("is not a valid address", "write host:port, as in \"127.0.0.1:9092\" or \"[::1]:9092\", or a broker, as in \"broker(1)\""),
+        Some(address) if allows_remote || is_loopback(&address.host) => {
+            return Some(BootstrapServer::Address(address));
+        }
+        Some(_) => (
+            "is not a loopback address",
+            "for a dead address, use a closed local port such as \"127.0.0.1:9\"",
+        ),
+        None => (
+            "is not a valid address",
+            "write host:port, as in \"127.0.0.1:9092\" or \"[::1]:9092\", or a broker, as in \
+             \"broker(1)\"",
+        ),
     };
     scene.report(Problem::error(text.span, format!("\"{}\" {message}", text.value)).hint(hint));
     None
 }
 
 fn is_loopback(host: &str) -> bool {
-    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+    host.eq_ignore_ascii_case("localhost")
+        || host
+            .parse()
+            .is_ok_and(|address: IpAddr| address.is_loopback())
 }

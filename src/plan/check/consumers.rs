@@ -18,86 +18,198 @@ const CLIENTS_MAX: u32 = 10_000;
 /// Each Java client has a thread and its own buffers.
 const JAVA_CLIENTS_MAX: u32 = 500;
 
-pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerSpec> {
-    let group =
-        |fields: &Fields<'_>| ConsumerSpec::new(names.read(fields, scene), [topics(fields, scene), existing_topics(fields)].concat());
+pub(super) fn read(
+    sections: &[Fields<'_>],
+    names: &mut GroupNames,
+    scene: &Scene<'_>,
+) -> Vec<ConsumerSpec> {
+    let group = |fields: &Fields<'_>| {
+        ConsumerSpec::new(
+            names.read(fields, scene),
+            [topics(fields, scene), existing_topics(fields)].concat(),
+        )
+    };
     sections.iter().map(group).collect()
 }
 
 pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let names = fields.texts("topics").unwrap_or_default();
     if names.is_empty() && fields.is_list("topics") {
-        fields.reject("topics", "`topics` must not be empty", "list at least one topic, such as `topics = [\"orders\"]`");
+        fields.reject(
+            "topics",
+            "`topics` must not be empty",
+            "list at least one topic, such as `topics = [\"orders\"]`",
+        );
     }
-    names.iter().flat_map(|name| scene.topics_named(name)).map(|name| TopicName::from(name.as_str())).collect()
+    names
+        .iter()
+        .flat_map(|name| scene.topics_named(name))
+        .map(|name| TopicName::from(name.as_str()))
+        .collect()
 }
 
 pub(super) fn existing_topics(fields: &Fields<'_>) -> Vec<TopicName> {
-    let Some(names) = fields.texts("existing-topics") else { return Vec::new() };
+    let Some(names) = fields.texts("existing-topics") else {
+        return Vec::new();
+    };
     if names.is_empty() {
-        let problem = Problem::error(fields.span_of("existing-topics"), "`existing-topics` must not be empty");
-        fields.problems.push(problem.hint("list at least one topic, such as `existing-topics = [\"orders\"]`"));
+        let problem = Problem::error(
+            fields.span_of("existing-topics"),
+            "`existing-topics` must not be empty",
+        );
+        fields.problems.push(
+            problem.hint("list at least one topic, such as `existing-topics = [\"orders\"]`"),
+        );
     }
-    let valid: BTreeSet<&str> = names.iter().filter_map(|name| words::name(name, "existing-topics", fields.problems)).collect_tree();
+    let valid: BTreeSet<&str> = names
+        .iter()
+        .filter_map(|name| words::name(name, "existing-topics", fields.problems))
+        .collect_tree();
     valid.into_iter().map(TopicName::from).collect()
 }
 
-/// Adds the keys that depend on the rest of the plan: the existing topics and the consumers' options.
+/// Adds the keys that depend on the rest of the plan: the existing topics and the consumers'
+/// options.
 pub(super) fn complete(plan: &mut Scenario, producers: &[Fields<'_>], consumers: &[Fields<'_>]) {
-    let written = plan.producers.iter().map(|group| &group.topics).zip(producers);
-    let read = plan.consumers.iter().map(|consumer| &consumer.topics).zip(consumers);
-    let existing = written.chain(read).filter(|(_, fields)| fields.has("existing-topics"));
-    plan.existing_topics = existing.flat_map(|(topics, _)| topics).cloned().collect_tree();
-    for fields in producers.iter().filter(|fields| fields.has("existing-topics") && plan.audit.is_on) {
-        fields.reject_key("existing-topics", "records in existing topics cannot be audited", "add `read = \"none\"` to [audit]");
+    let written = plan
+        .producers
+        .iter()
+        .map(|group| &group.topics)
+        .zip(producers);
+    let read = plan
+        .consumers
+        .iter()
+        .map(|consumer| &consumer.topics)
+        .zip(consumers);
+    let existing = written
+        .chain(read)
+        .filter(|(_, fields)| fields.has("existing-topics"));
+    plan.existing_topics = existing
+        .flat_map(|(topics, _)| topics)
+        .cloned()
+        .collect_tree();
+    for fields in producers
+        .iter()
+        .filter(|fields| fields.has("existing-topics") && plan.audit.is_on)
+    {
+        fields.reject_key(
+            "existing-topics",
+            "records in existing topics cannot be audited",
+            "add `read = \"none\"` to [audit]",
+        );
     }
-    plan.consumers = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| with_options(plan, consumer, fields)).collect();
+    plan.consumers = plan
+        .consumers
+        .iter()
+        .zip(consumers)
+        .map(|(consumer, fields)| with_options(plan, consumer, fields))
+        .collect();
 }
 
 fn with_options(plan: &Scenario, consumer: &ConsumerSpec, fields: &Fields<'_>) -> ConsumerSpec {
     let name = fields.choice("engine");
-    let engine = ConsumerEngine::ALL.into_iter().find(|engine| Some(engine.name()) == name).unwrap_or(ConsumerEngine::Native);
-    let [count, fan_out] = ["count", "fan-out"].map(|key| fields.integer(key).map_or(1, |count| count as u32));
-    let backlog_records = fields.size("backlog").and_then(|bytes| backlog_records(plan, consumer, bytes, fields));
+    let engine = ConsumerEngine::ALL
+        .into_iter()
+        .find(|engine| Some(engine.name()) == name)
+        .unwrap_or(ConsumerEngine::Native);
+    let [count, fan_out] =
+        ["count", "fan-out"].map(|key| fields.integer(key).map_or(1, |count| count as u32));
+    let backlog_records = fields
+        .size("backlog")
+        .and_then(|bytes| backlog_records(plan, consumer, bytes, fields));
     // Without writers, everything in the topics is a backlog.
     let backlog_records = backlog_records.or((!plan.has_writers()).then_some(0));
-    let options = ConsumerSpec { count, fan_out, engine, backlog_records, config: config(engine, fields), ..consumer.clone() };
-    let max = if engine == ConsumerEngine::Native { CLIENTS_MAX } else { JAVA_CLIENTS_MAX };
+    let options = ConsumerSpec {
+        count,
+        fan_out,
+        engine,
+        backlog_records,
+        config: config(engine, fields),
+        ..consumer.clone()
+    };
+    let max = if engine == ConsumerEngine::Native {
+        CLIENTS_MAX
+    } else {
+        JAVA_CLIENTS_MAX
+    };
     if options.clients() > max {
-        let message =
-            format!("`count` and `fan-out` make {} clients, and the {} engine has at most {max}", options.clients(), engine.name());
+        let message = format!(
+            "`count` and `fan-out` make {} clients, and the {} engine has at most {max}",
+            options.clients(),
+            engine.name()
+        );
         fields.reject("count", message, "lower one of them");
     }
     if engine == ConsumerEngine::JavaShare {
-        let version: Vec<u32> = plan.cluster.kafka.split('.').filter_map(|part| part.parse().ok()).collect();
+        let version: Vec<u32> = plan
+            .cluster
+            .kafka
+            .split('.')
+            .filter_map(|part| part.parse().ok())
+            .collect();
         if plan.needs_existing_cluster() {
-            fields.reject("engine", "share groups cannot run on an existing cluster", "they would leave their settings behind");
+            fields.reject(
+                "engine",
+                "share groups cannot run on an existing cluster",
+                "they would leave their settings behind",
+            );
         } else if !version.is_empty() && version[..] < [4, 2][..] {
-            fields.reject("engine", format!("share groups require Kafka 4.2 or later, not {}", plan.cluster.kafka), "use \"java\"");
+            fields.reject(
+                "engine",
+                format!(
+                    "share groups require Kafka 4.2 or later, not {}",
+                    plan.cluster.kafka
+                ),
+                "use \"java\"",
+            );
         } else if fields.has("backlog") {
-            fields.reject("backlog", "a share group cannot wait for a backlog", "remove `backlog`, or use `engine = \"java\"`");
+            fields.reject(
+                "backlog",
+                "a share group cannot wait for a backlog",
+                "remove `backlog`, or use `engine = \"java\"`",
+            );
         }
     }
     options
 }
 
 /// The number of records whose values have this size, on average.
-fn backlog_records(plan: &Scenario, consumer: &ConsumerSpec, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
+fn backlog_records(
+    plan: &Scenario,
+    consumer: &ConsumerSpec,
+    bytes: u64,
+    fields: &Fields<'_>,
+) -> Option<u64> {
     let topics = BTreeSet::of(&consumer.topics);
-    let writers = plan.producers.iter().filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
-    let mean_size =
-        |group: &crate::model::ProducerSpec| group.content.is_none().then(|| group.profile.mean_size_bytes(group.record.size_bytes));
+    let writers = plan
+        .producers
+        .iter()
+        .filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
+    let mean_size = |group: &crate::model::ProducerSpec| {
+        group
+            .content
+            .is_none()
+            .then(|| group.profile.mean_size_bytes(group.record.size_bytes))
+    };
     let mut sizes: Vec<Option<f64>> = writers.map(mean_size).collect();
     sizes.dedup();
     if let [Some(size)] = sizes[..] {
         return Some((bytes as f64 / size.max(1.0)).ceil() as u64);
     }
-    let problem = Problem::error(fields.key_span("backlog"), "`backlog` requires producers that write binary values of one mean size");
-    fields.problems.push(problem.hint("give all producers of these topics the same `record = { size = ... }`"));
+    let problem = Problem::error(
+        fields.key_span("backlog"),
+        "`backlog` requires producers that write binary values of one mean size",
+    );
+    fields.problems.push(
+        problem.hint("give all producers of these topics the same `record = { size = ... }`"),
+    );
     None
 }
 
-fn config(engine: ConsumerEngine, fields: &Fields<'_>) -> std::collections::BTreeMap<String, String> {
+fn config(
+    engine: ConsumerEngine,
+    fields: &Fields<'_>,
+) -> std::collections::BTreeMap<String, String> {
     let mut properties = properties::inline(fields, "config", Scope::Consumer(EngineKind::Java));
     properties.retain(|property| {
         let key = &property.key;

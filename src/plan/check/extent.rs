@@ -1,6 +1,7 @@
 //! The phases, steps and step parts that a window covers, derived from the plan alone.
 //!
-//! This is only enough to decide whether one window contains another. `analyze::metrics` selects a run's metrics from its recorded steps.
+//! This is only enough to decide whether one window contains another. `analyze::metrics` selects a
+//! run's metrics from its recorded steps.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,8 @@ use crate::model::Window;
 use crate::ordering::CollectTree;
 use crate::record::course::Effect;
 
-/// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's whole duration.
+/// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's
+/// whole duration.
 #[derive(Clone, Debug)]
 struct StepPart {
     /// The step's number in the plan, from 1.
@@ -42,8 +44,13 @@ impl StepParts {
     }
 
     fn add(&mut self, step: &Timed, number: usize, ancestors: &[&'static str]) {
-        let Operation { kind, parts, work, .. } = &step.operation;
-        let step_part = |actions: Vec<&'static str>| StepPart { step: number, actions };
+        let Operation {
+            kind, parts, work, ..
+        } = &step.operation;
+        let step_part = |actions: Vec<&'static str>| StepPart {
+            step: number,
+            actions,
+        };
         let own = [ancestors, &[kind.name]].concat();
         match work {
             _ if kind.effect == Effect::Wait => {}
@@ -53,7 +60,11 @@ impl StepParts {
                 }
             }
             _ if parts.is_empty() => self.0.push(step_part(own)),
-            _ => self.0.extend(parts.iter().map(|part| step_part([&own[..], &[part.name]].concat()))),
+            _ => self.0.extend(
+                parts
+                    .iter()
+                    .map(|part| step_part([&own[..], &[part.name]].concat())),
+            ),
         }
     }
 
@@ -62,7 +73,11 @@ impl StepParts {
     }
 
     pub(super) fn actions(&self) -> BTreeSet<&'static str> {
-        self.0.iter().flat_map(|step_part| &step_part.actions).copied().collect_tree()
+        self.0
+            .iter()
+            .flat_map(|step_part| &step_part.actions)
+            .copied()
+            .collect_tree()
     }
 
     pub(super) fn extent(&self, window: &Window) -> Extent {
@@ -79,7 +94,14 @@ impl StepParts {
             Window::Step(number) => usize::try_from(*number) == Ok(step_part.step),
             Window::Action(action) => step_part.actions.contains(&action.as_str()),
         };
-        let step_parts = (0..self.0.len()).filter(|index| covers(&self.0[*index])).map(Period::StepPart);
-        phases.iter().copied().map(Period::Phase).chain(step_parts).collect_tree()
+        let step_parts = (0..self.0.len())
+            .filter(|index| covers(&self.0[*index]))
+            .map(Period::StepPart);
+        phases
+            .iter()
+            .copied()
+            .map(Period::Phase)
+            .chain(step_parts)
+            .collect_tree()
     }
 }

@@ -16,16 +16,26 @@ pub(super) struct GroupNames {
 }
 
 impl GroupNames {
-    /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing or invalid.
+    /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing
+    /// or invalid.
     pub(super) fn read(&mut self, fields: &Fields<'_>, scene: &Scene<'_>) -> String {
-        let name = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems));
+        let name = fields
+            .text("name")
+            .and_then(|name| words::name(&name, "name", scene.problems));
         let Some(name) = name else {
             self.has_invalid = true;
             return String::new();
         };
         if !self.distinct.insert(name.to_owned()) {
-            let problem = Problem::error(fields.span_of("name"), format!("group `{name}` already exists"));
-            scene.report(problem.label("duplicate name").hint("give each group a unique name, because client IDs are derived from it"));
+            let problem = Problem::error(
+                fields.span_of("name"),
+                format!("group `{name}` already exists"),
+            );
+            scene.report(
+                problem
+                    .label("duplicate name")
+                    .hint("give each group a unique name, because client IDs are derived from it"),
+            );
         }
         self.known.push(name.to_owned());
         name.to_owned()

@@ -10,9 +10,19 @@ use crate::model::{Load, LoadProfile, ProducerSpec, RatePeriod};
 const PERIODS_MAX: usize = 100;
 
 /// `record` is the group's table of that name.
-pub(super) fn read(group: &ProducerSpec, fields: &Fields<'_>, record: Option<&Fields<'_>>) -> LoadProfile {
-    let of_record = record.map(|record| of_record(group, record)).unwrap_or_default();
-    LoadProfile { schedule: schedule(group, fields), records: fields.integer("records"), ..of_record }
+pub(super) fn read(
+    group: &ProducerSpec,
+    fields: &Fields<'_>,
+    record: Option<&Fields<'_>>,
+) -> LoadProfile {
+    let of_record = record
+        .map(|record| of_record(group, record))
+        .unwrap_or_default();
+    LoadProfile {
+        schedule: schedule(group, fields),
+        records: fields.integer("records"),
+        ..of_record
+    }
 }
 
 pub(super) fn per_topic(fields: &Fields<'_>) -> Option<NonZeroU32> {
@@ -20,17 +30,41 @@ pub(super) fn per_topic(fields: &Fields<'_>) -> Option<NonZeroU32> {
 }
 
 fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
-    let reject = |key: &str, message: String, hint: &str| record.problems.push(Problem::error(record.key_span(key), message).hint(hint));
-    if ["template", "template-file", "file"].iter().any(|key| record.has(key)) {
-        for key in ["max-size", "compression-ratio", "hot-key-ratio"].into_iter().filter(|key| record.has(key)) {
-            reject(key, format!("`{key}` applies only to binary values"), "remove it, or use `size` instead of the template or file");
+    let reject = |key: &str, message: String, hint: &str| {
+        record
+            .problems
+            .push(Problem::error(record.key_span(key), message).hint(hint))
+    };
+    if ["template", "template-file", "file"]
+        .iter()
+        .any(|key| record.has(key))
+    {
+        for key in ["max-size", "compression-ratio", "hot-key-ratio"]
+            .into_iter()
+            .filter(|key| record.has(key))
+        {
+            reject(
+                key,
+                format!("`{key}` applies only to binary values"),
+                "remove it, or use `size` instead of the template or file",
+            );
         }
     } else if record.has("hot-key-ratio") && !record.has("keys") {
-        reject("hot-key-ratio", "`hot-key-ratio` requires `keys`".to_owned(), "for example `keys = 1000`");
+        reject(
+            "hot-key-ratio",
+            "`hot-key-ratio` requires `keys`".to_owned(),
+            "for example `keys = 1000`",
+        );
     }
-    let max_size_bytes = record.size("max-size").and_then(|size| usize::try_from(size).ok());
+    let max_size_bytes = record
+        .size("max-size")
+        .and_then(|size| usize::try_from(size).ok());
     if max_size_bytes.is_some_and(|max| max < group.record.size_bytes) {
-        reject("max-size", "`max-size` is below `size`".to_owned(), "`size` is the smallest value, and is 100 B by default");
+        reject(
+            "max-size",
+            "`max-size` is below `size`".to_owned(),
+            "`size` is the smallest value, and is 100 B by default",
+        );
     }
     LoadProfile {
         max_size_bytes: max_size_bytes.filter(|max| *max > group.record.size_bytes),
@@ -41,26 +75,50 @@ fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
 }
 
 fn schedule(group: &ProducerSpec, fields: &Fields<'_>) -> Vec<RatePeriod> {
-    let reject = |span, message: &str, hint: &str| fields.problems.push(Problem::error(span, message.to_owned()).hint(hint));
+    let reject = |span, message: &str, hint: &str| {
+        fields
+            .problems
+            .push(Problem::error(span, message.to_owned()).hint(hint))
+    };
     let period = |period: &Fields<'_>| {
         let duration = period.duration("for");
         let from = period.ratio("level");
         let to = period.ratio("to");
         if duration?.as_millis() == 0 {
-            reject(period.span_of("for"), "`for` must be at least 1ms", "lengthen the period, or remove it");
+            reject(
+                period.span_of("for"),
+                "`for` must be at least 1ms",
+                "lengthen the period, or remove it",
+            );
         }
-        Some(RatePeriod { duration: duration?, from: from?, to: to.or(from)? })
+        Some(RatePeriod {
+            duration: duration?,
+            from: from?,
+            to: to.or(from)?,
+        })
     };
     let tables = fields.tables("schedule");
     let periods: Vec<RatePeriod> = tables.iter().filter_map(period).collect();
     let span = fields.key_span("schedule");
     if fields.is_list("schedule") && periods.len() == tables.len() {
         if !matches!(group.load, Load::Open { .. }) {
-            reject(span, "`schedule` requires a numeric `rate`", "set `rate` to the peak, such as \"1000/s\"");
+            reject(
+                span,
+                "`schedule` requires a numeric `rate`",
+                "set `rate` to the peak, such as \"1000/s\"",
+            );
         } else if periods.len() > PERIODS_MAX {
-            reject(span, &format!("a `schedule` has at most {PERIODS_MAX} periods"), "the periods repeat, so list only one cycle");
+            reject(
+                span,
+                &format!("a `schedule` has at most {PERIODS_MAX} periods"),
+                "the periods repeat, so list only one cycle",
+            );
         } else if periods.iter().all(|period| period.from + period.to == 0.0) {
-            reject(span, "this `schedule` sends nothing", "give a period a `level` above 0");
+            reject(
+                span,
+                "this `schedule` sends nothing",
+                "give a period a `level` above 0",
+            );
         }
     }
     periods

@@ -1,7 +1,8 @@
-//! Builds a checked plan from raw values, with all validation that involves more than one value. Pure.
+//! Builds a checked plan from raw values, with all validation that involves more than one value.
+//! Pure.
 //!
-//! Each submodule reads its section, collects problems and continues. Checks that depend on an invalid section are skipped, so that each
-//! mistake is reported once.
+//! Each submodule reads its section, collects problems and continues. Checks that depend on an
+//! invalid section are skipped, so that each mistake is reported once.
 
 mod apps;
 mod bootstrap;
@@ -41,13 +42,17 @@ use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
 
-/// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::event::GAP_MIN_US`.
+/// The shortest gap between acknowledgements that a run records. A test keeps it equal to
+/// `record::event::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 
-/// Checks a whole plan. Invalid values are replaced with placeholders, so the result is usable only if no error was found.
+/// Checks a whole plan. Invalid values are replaced with placeholders, so the result is usable only
+/// if no error was found.
 pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let empty = DeTable::new();
-    let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
+    let cluster_fields = root
+        .table("cluster")
+        .unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let files = properties::Files::read(root);
     let mut cluster = cluster::read(&cluster_fields, &files);
     zookeeper::apply(&cluster_fields, &mut cluster);
@@ -56,24 +61,40 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let watch = existing::watch(root);
     // The node IDs of an existing cluster follow no layout.
     let is_own = existing.is_none() && node_map.is_empty();
-    let layout = cluster.layout.filter(|_| is_own && (root.table("cluster").is_some() || !root.has("cluster")));
+    let layout = cluster
+        .layout
+        .filter(|_| is_own && (root.table("cluster").is_some() || !root.has("cluster")));
     if let Some(layout) = layout {
         cluster::warn_of_internal_topics(&cluster_fields, &cluster.spec, layout);
     }
-    let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
-    let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
+    let phase_fields = root
+        .table("phases")
+        .unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
+    let audit_fields = root
+        .table("audit")
+        .unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
 
     let producer_fields = root.tables("producers");
     let app_fields = root.tables("apps");
     let consumer_fields = root.tables("consumers");
-    if !root.has("apps") && !consumer_fields.iter().any(|fields| fields.has("existing-topics")) {
+    if !root.has("apps")
+        && !consumer_fields
+            .iter()
+            .any(|fields| fields.has("existing-topics"))
+    {
         root.require("producers");
     }
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
     scene.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
-    if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
-        scene.nodes = nodes::NodeStates::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
+    if let Some(ExistingSpec {
+        brokers,
+        controllers,
+        ..
+    }) = existing.clone()
+    {
+        scene.nodes =
+            nodes::NodeStates::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
     }
     scene.has_pods = node_map.pods.is_some();
     let topics = topics::read(&root.tables("topic"), &mut scene);
@@ -81,25 +102,54 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let group_fields = root.tables("consumer-groups");
     scene.members = members::MemberStates::of(&group_fields, &producer_fields, &app_fields);
     let mut observed = apps::observed(&producer_fields, &group_fields);
-    scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
-    scene.access = apps::access(&app_fields, producer_fields.iter().chain(&group_fields), &scene);
+    scene.proxied = app_fields
+        .iter()
+        .filter_map(|fields| Some(fields.text("name")?.value.to_owned()))
+        .chain(observed.clone())
+        .collect();
+    scene.access = apps::access(
+        &app_fields,
+        producer_fields.iter().chain(&group_fields),
+        &scene,
+    );
     let step_fields = root.tables("step");
     let steps = sequence::read(&step_fields, &mut scene);
     step::link::replication::check_steps(&steps, root.key_span("step"), &scene);
-    for need in operation::flatten(&steps).iter().filter_map(|step| step.operation.needs) {
+    for need in operation::flatten(&steps)
+        .iter()
+        .filter_map(|step| step.operation.needs)
+    {
         cluster::provide(need, &mut cluster.spec);
     }
-    cluster.spec.upgrades.extend(scene.releases.installed.clone());
+    cluster
+        .spec
+        .upgrades
+        .extend(scene.releases.installed.clone());
     // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
-    let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
+    let context = properties::Context {
+        files: &files,
+        kafka: &cluster.spec.kafka,
+        security: cluster.spec.security.as_ref(),
+    };
     let (mut producers, mut group_names) = producers::read(&producer_fields, context, &scene);
-    let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
+    let apps: Vec<_> = app_fields
+        .iter()
+        .map(|fields| apps::read(fields, &mut group_names, &scene))
+        .collect();
     apps::check_ports(&apps, &app_fields);
     let rules = rules::read(&root.tables("rule"), &apps, &scene);
     // On an existing cluster, only the run's own prefix proves that its topics are its own.
-    let namespace = rules::namespace(root).map(|own| existing.as_ref().map_or(own, |existing| existing.prefix.clone()));
-    let prefix = existing.as_ref().map(|existing| existing.prefix.as_str()).or(namespace.as_deref()).unwrap_or_default();
+    let namespace = rules::namespace(root).map(|own| {
+        existing
+            .as_ref()
+            .map_or(own, |existing| existing.prefix.clone())
+    });
+    let prefix = existing
+        .as_ref()
+        .map(|existing| existing.prefix.as_str())
+        .or(namespace.as_deref())
+        .unwrap_or_default();
     for (group, fields) in producers.iter_mut().zip(&producer_fields) {
         group.content = content::read(group, fields, prefix, &source.text);
     }
@@ -109,17 +159,35 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
     let consumers = consumers::read(&consumer_fields, &mut all_names, &scene);
     if existing.is_some() {
-        let is_affected = |group: &str| scene.client_links.affects(group) && !observed.iter().any(|name| name == group);
-        observed.extend(existing::linked_groups([&producer_fields, &group_fields], [&consumer_fields, &requester_fields], is_affected));
+        let is_affected = |group: &str| {
+            scene.client_links.affects(group) && !observed.iter().any(|name| name == group)
+        };
+        observed.extend(existing::linked_groups(
+            [&producer_fields, &group_fields],
+            [&consumer_fields, &requester_fields],
+            is_affected,
+        ));
     }
-    let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene)).collect();
+    let groups: Vec<_> = group_fields
+        .iter()
+        .map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene))
+        .collect();
     for (group, fields) in producers.iter_mut().zip(&producer_fields) {
         group.transaction = groups::producer_transaction(group, fields, &cluster.spec);
     }
-    let transactional = Vec::from_iter(producers.iter().filter(|group| group.transaction.is_some()).map(|group| group.name.clone()));
+    let transactional = Vec::from_iter(
+        producers
+            .iter()
+            .filter(|group| group.transaction.is_some())
+            .map(|group| group.name.clone()),
+    );
     step::link::clients::check_groups(&mut scene, all_names.all());
-    let consumer_names: Vec<String> =
-        consumers.iter().map(|consumer| &consumer.name).chain(groups.iter().map(|group| &group.name)).cloned().collect();
+    let consumer_names: Vec<String> = consumers
+        .iter()
+        .map(|consumer| &consumer.name)
+        .chain(groups.iter().map(|group| &group.name))
+        .cloned()
+        .collect();
     let lists = expect::GroupLists {
         groups: &groups,
         apps: &apps,
@@ -129,11 +197,24 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         all: all_names.all(),
     };
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
-    let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
-    let abort_if = root.tables("abort-if").iter().filter_map(|fields| expect::abort_condition(fields, lists, &scene)).collect();
+    let expectations = expect::read(
+        &root.tables("expect"),
+        lists,
+        all_read.then_some(&steps),
+        audit,
+        &scene,
+    );
+    let abort_if = root
+        .tables("abort-if")
+        .iter()
+        .filter_map(|fields| expect::abort_condition(fields, lists, &scene))
+        .collect();
     let mut plan = Scenario {
         name: name(root).unwrap_or_default().to_owned(),
-        about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
+        about: root
+            .text("about")
+            .map(|text| mask_text(text.value))
+            .unwrap_or_default(),
         seed: root.integer("seed").unwrap_or_default(),
         cluster: cluster.spec,
         topics,
@@ -179,12 +260,22 @@ pub(super) fn of_node_tables(tree: &DeTable<'_>) -> Vec<Problem> {
 /// The name is only displayed; directory names replace its other characters.
 fn name<'p>(root: &Fields<'p>) -> Option<&'p str> {
     let name = root.text("name")?;
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || " ._-,:+()".contains(c) || !c.is_ascii() && !c.is_control();
-    if name.value.len() <= NAME_BYTES_MAX && name.value.contains(|c| !" .".contains(c)) && name.value.chars().all(is_allowed) {
+    let is_allowed = |c: char| {
+        c.is_ascii_alphanumeric() || " ._-,:+()".contains(c) || !c.is_ascii() && !c.is_control()
+    };
+    if name.value.len() <= NAME_BYTES_MAX
+        && name.value.contains(|c| !" .".contains(c))
+        && name.value.chars().all(is_allowed)
+    {
         return Some(name.value.trim());
     }
-    let problem = Problem::error(name.span, format!("`name` = {:?} is not a valid name", name.value));
-    root.problems.push(problem.hint(format!("use 1 to {NAME_BYTES_MAX} letters, digits, spaces or characters of `._-,:+()`")));
+    let problem = Problem::error(
+        name.span,
+        format!("`name` = {:?} is not a valid name", name.value),
+    );
+    root.problems.push(problem.hint(format!(
+        "use 1 to {NAME_BYTES_MAX} letters, digits, spaces or characters of `._-,:+()`"
+    )));
     None
 }
 
@@ -192,7 +283,8 @@ fn outage_threshold(root: &Fields<'_>) -> Option<Duration> {
     let threshold = root.duration("outage-threshold");
     if threshold.is_some_and(|threshold| threshold < OUTAGE_THRESHOLD_MIN) {
         let message = format!("`outage-threshold` must be at least {OUTAGE_THRESHOLD_MIN:?}");
-        let hint = "shorter outages are not recorded; raise the threshold, or check `latency.max` in an [[expect]]";
+        let hint = "shorter outages are not recorded; raise the threshold, or check `latency.max` \
+                    in an [[expect]]";
         root.reject("outage-threshold", message, hint);
     }
     threshold
@@ -200,7 +292,10 @@ fn outage_threshold(root: &Fields<'_>) -> Option<Duration> {
 
 fn audit(fields: &Fields<'_>) -> AuditSpec {
     let is_on = fields.choice("read") != Some("none");
-    AuditSpec { is_on, within: fields.duration("within").unwrap_or_default() }
+    AuditSpec {
+        is_on,
+        within: fields.duration("within").unwrap_or_default(),
+    }
 }
 
 fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
@@ -209,12 +304,26 @@ fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
     let steady = length("steady");
     let recovery = length("recovery");
     if steady == Some(Duration::ZERO) {
-        let problem = Problem::warning(fields.span_of("steady"), "`steady` is 0, so the run has no baseline");
-        fields.problems.push(problem.hint("a few seconds are enough, such as `steady = \"10s\"`"));
+        let problem = Problem::warning(
+            fields.span_of("steady"),
+            "`steady` is 0, so the run has no baseline",
+        );
+        fields
+            .problems
+            .push(problem.hint("a few seconds are enough, such as `steady = \"10s\"`"));
     }
     if recovery == Some(Duration::ZERO) && !steps.is_empty() {
-        let problem = Problem::warning(fields.span_of("recovery"), "`recovery` is 0, so the effect of the last step is not measured");
-        fields.problems.push(problem.hint("use `recovery = \"15s\"` or more; by default a killed broker is fenced after 9 s"));
+        let problem = Problem::warning(
+            fields.span_of("recovery"),
+            "`recovery` is 0, so the effect of the last step is not measured",
+        );
+        fields.problems.push(problem.hint(
+            "use `recovery = \"15s\"` or more; by default a killed broker is fenced after 9 s",
+        ));
     }
-    Phases { warmup: warmup.unwrap_or_default(), steady: steady.unwrap_or_default(), recovery: recovery.unwrap_or_default() }
+    Phases {
+        warmup: warmup.unwrap_or_default(),
+        steady: steady.unwrap_or_default(),
+        recovery: recovery.unwrap_or_default(),
+    }
 }

@@ -17,10 +17,18 @@ use crate::grammar::words;
 use crate::plan::scaling::PRODUCERS_MAX;
 use crate::step::scene::Scene;
 
-/// Reads all groups and their names. Their contents and transactions depend on other sections, and are added later.
-pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerSpec>, GroupNames) {
+/// Reads all groups and their names. Their contents and transactions depend on other sections, and
+/// are added later.
+pub(super) fn read(
+    sections: &[Fields<'_>],
+    context: Context<'_>,
+    scene: &Scene<'_>,
+) -> (Vec<ProducerSpec>, GroupNames) {
     let mut names = GroupNames::default();
-    let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).collect();
+    let groups = sections
+        .iter()
+        .map(|fields| group(&names.read(fields, scene), fields, context, scene))
+        .collect();
     (groups, names)
 }
 
@@ -28,14 +36,21 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
     let mut topics = topics(fields, scene);
     topics.extend(consumers::existing_topics(fields));
     let per_topic = load_profile::per_topic(fields);
-    let count = per_topic.map_or_else(|| fields.integer("count").unwrap_or(1), |each| u64::from(each.get()) * topics.len().max(1) as u64);
+    let count = per_topic.map_or_else(
+        || fields.integer("count").unwrap_or(1),
+        |each| u64::from(each.get()) * topics.len().max(1) as u64,
+    );
     if count > PRODUCERS_MAX {
-        let message = format!("`per-topic` makes {count} producers, and a group has at most {PRODUCERS_MAX}");
+        let message =
+            format!("`per-topic` makes {count} producers, and a group has at most {PRODUCERS_MAX}");
         fields.reject("per-topic", message, "lower it, or list fewer topics");
     }
     let count = count.min(PRODUCERS_MAX) as u32;
     let record_fields = fields.table("record");
-    let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Native);
+    let engine = fields
+        .choice("engine")
+        .and_then(EngineKind::of_name)
+        .unwrap_or(EngineKind::Native);
     let active = active(fields, scene);
     let mut group = ProducerSpec {
         name: name.to_owned(),
@@ -47,18 +62,28 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         record: record(record_fields.as_ref()),
         active,
         ramp: ramp(active, fields),
-        config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
+        config: config(
+            &properties::merged(fields, Scope::Producer(engine), context),
+            engine,
+            scene,
+        ),
         bootstrap: bootstrap::read(fields, true, scene),
         profile: LoadProfile::default(),
         content: None,
         transaction: None,
     };
-    group.profile = LoadProfile { per_topic, ..load_profile::read(&group, fields, record_fields.as_ref()) };
+    group.profile = LoadProfile {
+        per_topic,
+        ..load_profile::read(&group, fields, record_fields.as_ref())
+    };
     group
 }
 
 fn share(count: u32, fields: &Fields<'_>) -> Option<NonZeroU32> {
-    let share = fields.integer("share").and_then(|share| u32::try_from(share).ok()).and_then(NonZeroU32::new)?;
+    let share = fields
+        .integer("share")
+        .and_then(|share| u32::try_from(share).ok())
+        .and_then(NonZeroU32::new)?;
     if share.get() > count {
         let message = format!("`share` = {share} exceeds the group's `count` of {count}");
         fields.reject("share", message, "raise `count`, or lower `share`");
@@ -68,18 +93,34 @@ fn share(count: u32, fields: &Fields<'_>) -> Option<NonZeroU32> {
 
 fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let mut topics: Vec<TopicName> = Vec::new();
-    let Some(names) = fields.texts("topics") else { return topics };
+    let Some(names) = fields.texts("topics") else {
+        return topics;
+    };
     let missing = missing(fields, &names, scene);
     if names.is_empty() {
-        fields.reject("topics", "`topics` must not be empty", "for example `topics = [\"orders\"]`");
+        fields.reject(
+            "topics",
+            "`topics` must not be empty",
+            "for example `topics = [\"orders\"]`",
+        );
     }
     let mut seen = BTreeSet::new();
     for name in names {
-        let known = if missing.contains(&name.value) { vec![name.value.to_owned()] } else { scene.topics_named(&name) };
+        let known = if missing.contains(&name.value) {
+            vec![name.value.to_owned()]
+        } else {
+            scene.topics_named(&name)
+        };
         for topic in known {
             let topic = TopicName::from(topic.as_str());
             if !seen.insert(topic.clone()) {
-                scene.report(Problem::error(name.span.clone(), format!("topic `{topic}` is listed twice")).hint("remove the duplicate"));
+                scene.report(
+                    Problem::error(
+                        name.span.clone(),
+                        format!("topic `{topic}` is listed twice"),
+                    )
+                    .hint("remove the duplicate"),
+                );
                 break;
             }
             topics.push(topic);
@@ -93,10 +134,22 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
     let listed = fields.texts("missing").unwrap_or_default();
     for name in &listed {
         if !topics.iter().any(|topic| topic.value == name.value) {
-            let problem = Problem::error(name.span.clone(), format!("`{}` is not among the group's `topics`", name.value));
-            scene.report(problem.hint("`missing` marks entries of `topics` that intentionally do not exist; list the topic in both"));
+            let problem = Problem::error(
+                name.span.clone(),
+                format!("`{}` is not among the group's `topics`", name.value),
+            );
+            scene.report(problem.hint(
+                "`missing` marks entries of `topics` that intentionally do not exist; list the \
+                 topic in both",
+            ));
         } else if scene.topics.is_ever_created(name.value) {
-            let problem = Problem::error(name.span.clone(), format!("`{}` is listed in `missing`, but the plan creates it", name.value));
+            let problem = Problem::error(
+                name.span.clone(),
+                format!(
+                    "`{}` is listed in `missing`, but the plan creates it",
+                    name.value
+                ),
+            );
             scene.report(problem.hint("remove it from `missing`"));
         } else {
             words::name(name, "missing", scene.problems);
@@ -106,48 +159,89 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
 }
 
 fn load(fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
-    let arrivals = if fields.choice("arrivals") == Some("poisson") { Arrivals::Poisson } else { Arrivals::Constant };
+    let arrivals = if fields.choice("arrivals") == Some("poisson") {
+        Arrivals::Poisson
+    } else {
+        Arrivals::Constant
+    };
     let rate = fields.rate("rate").map(|rate| rate.value);
     let closed = fields.table("closed").map(|closed| Load::Closed {
         wait: closed.duration("wait").unwrap_or_default(),
         every: closed.duration("every").unwrap_or_default(),
     });
     if fields.has("arrivals") && (closed.is_some() || rate == Some(Rate::Max)) {
-        let problem = Problem::error(fields.key_span("arrivals"), "`arrivals` requires a numeric `rate`, such as \"20/s\"");
-        scene.report(problem.hint("remove `arrivals`; `closed` and `rate = \"max\"` have no send schedule"));
+        let problem = Problem::error(
+            fields.key_span("arrivals"),
+            "`arrivals` requires a numeric `rate`, such as \"20/s\"",
+        );
+        scene.report(
+            problem.hint("remove `arrivals`; `closed` and `rate = \"max\"` have no send schedule"),
+        );
     }
     match (rate, closed) {
-        (Some(Rate::PerSecond(rate_per_second)), _) => Load::Open { rate_per_second, arrivals },
+        (Some(Rate::PerSecond(rate_per_second)), _) => Load::Open {
+            rate_per_second,
+            arrivals,
+        },
         (_, Some(closed)) => closed,
         (_, None) => Load::Max,
     }
 }
 
 fn record(record: Option<&Fields<'_>>) -> RecordSpec {
-    let Some(record) = record else { return RecordSpec { size_bytes: 100, keys: None } };
+    let Some(record) = record else {
+        return RecordSpec {
+            size_bytes: 100,
+            keys: None,
+        };
+    };
     RecordSpec {
-        size_bytes: record.size("size").and_then(|size| usize::try_from(size).ok()).unwrap_or_default(),
-        keys: record.integer("keys").and_then(|keys| u32::try_from(keys).ok()).and_then(NonZeroU32::new),
+        size_bytes: record
+            .size("size")
+            .and_then(|size| usize::try_from(size).ok())
+            .unwrap_or_default(),
+        keys: record
+            .integer("keys")
+            .and_then(|keys| u32::try_from(keys).ok())
+            .and_then(NonZeroU32::new),
     }
 }
 
 pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
-    let always = Active { from: Duration::ZERO, until: None };
-    let Some(active) = fields.table("active") else { return always };
+    let always = Active {
+        from: Duration::ZERO,
+        until: None,
+    };
+    let Some(active) = fields.table("active") else {
+        return always;
+    };
     let from = active.duration("from");
     let Some(text) = active.text("until").filter(|text| text.value != "end") else {
-        return Active { from: from.unwrap_or_default(), until: None };
+        return Active {
+            from: from.unwrap_or_default(),
+            until: None,
+        };
     };
     match units::duration(text.value) {
         Ok(until) => {
             if from.is_some_and(|from| from >= until) {
-                let message = format!("`until` = \"{}\" is not after `from`: the group would never send", text.value);
-                scene.report(Problem::error(text.span, message).hint("both are measured from the start of the load, including warm-up"));
+                let message = format!(
+                    "`until` = \"{}\" is not after `from`: the group would never send",
+                    text.value
+                );
+                scene.report(
+                    Problem::error(text.span, message)
+                        .hint("both are measured from the start of the load, including warm-up"),
+                );
             }
-            Active { from: from.unwrap_or_default(), until: Some(until) }
+            Active {
+                from: from.unwrap_or_default(),
+                until: Some(until),
+            }
         }
         Err(error) => {
-            let problem = Problem::error(text.span, format!("`until` = \"{}\": {error}", text.value));
+            let problem =
+                Problem::error(text.span, format!("`until` = \"{}\": {error}", text.value));
             scene.report(problem.hint("write \"end\", or a number with its unit, such as \"10s\""));
             always
         }
@@ -157,19 +251,42 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
 /// The last producer has to start before the group ends.
 fn ramp(active: Active, fields: &Fields<'_>) -> Duration {
     let ramp = fields.duration("ramp").unwrap_or_default();
-    if active.until.is_some_and(|until| until > active.from && ramp >= until - active.from) {
-        let message = "`ramp` must be shorter than the group's `active` period, or its last producer never sends";
+    if active
+        .until
+        .is_some_and(|until| until > active.from && ramp >= until - active.from)
+    {
+        let message = "`ramp` must be shorter than the group's `active` period, or its last \
+                       producer never sends";
         fields.reject("ramp", message, "shorten `ramp` or extend `active`");
     }
     ramp
 }
 
-fn config(properties: &[Property], engine: EngineKind, scene: &Scene<'_>) -> BTreeMap<String, String> {
+fn config(
+    properties: &[Property],
+    engine: EngineKind,
+    scene: &Scene<'_>,
+) -> BTreeMap<String, String> {
     let config = properties::values(properties);
     for finding in producer_config::examine(&config, engine) {
-        let Some(property) = properties.iter().find(|property| property.key == finding.key) else { continue };
-        let span = if finding.about_value { property.value_span.clone() } else { property.key_span.clone() };
-        scene.report(Problem { severity: finding.severity, ..Problem::error(span, finding.message) }.hint(finding.hint));
+        let Some(property) = properties
+            .iter()
+            .find(|property| property.key == finding.key)
+        else {
+            continue;
+        };
+        let span = if finding.about_value {
+            property.value_span.clone()
+        } else {
+            property.key_span.clone()
+        };
+        scene.report(
+            Problem {
+                severity: finding.severity,
+                ..Problem::error(span, finding.message)
+            }
+            .hint(finding.hint),
+        );
     }
     config
 }

@@ -18,11 +18,18 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collect
         if group.ramp.is_zero() || group.active.until.is_some_and(|until| last_at >= until) {
             // The invalid case has already been reported as an error.
         } else if last_at >= end_at {
-            let message =
-                format!("the run ends after about {}, before the last producer of `{}` starts", show_duration(end_at), group.name);
+            let message = format!(
+                "the run ends after about {}, before the last producer of `{}` starts",
+                show_duration(end_at),
+                group.name
+            );
             problems.push(warning(message).hint("shorten `ramp` or extend the phases"));
         } else if group.active.from < steady_at && last_at > steady_at {
-            let message = format!("some producers of `{}` start after warm-up, so the baseline does not cover the whole group", group.name);
+            let message = format!(
+                "some producers of `{}` start after warm-up, so the baseline does not cover the \
+                 whole group",
+                group.name
+            );
             problems.push(warning(message).hint("make `warmup` longer than `ramp`"));
         }
     }
@@ -30,5 +37,8 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collect
 
 /// When the last producer starts, measured from the start of the load.
 fn start_of_last(group: &ProducerSpec) -> Duration {
-    group.active.from + group.ramp.mul_f64(f64::from(group.count.saturating_sub(1)) / f64::from(group.count.max(1)))
+    group.active.from
+        + group
+            .ramp
+            .mul_f64(f64::from(group.count.saturating_sub(1)) / f64::from(group.count.max(1)))
 }

@@ -10,10 +10,17 @@ use super::group_names::GroupNames;
 use super::producers;
 use crate::step::scene::Scene;
 
-pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<RequesterGroup> {
+pub(super) fn read(
+    sections: &[Fields<'_>],
+    names: &mut GroupNames,
+    scene: &Scene<'_>,
+) -> Vec<RequesterGroup> {
     let group = |fields: &Fields<'_>| RequesterGroup {
         name: names.read(fields, scene),
-        count: fields.integer("count").and_then(|count| u32::try_from(count).ok()).unwrap_or(1),
+        count: fields
+            .integer("count")
+            .and_then(|count| u32::try_from(count).ok())
+            .unwrap_or(1),
         rate_per_second: rate(fields, scene),
         list: list(fields, scene),
         active: producers::active(fields, scene),
@@ -26,7 +33,9 @@ fn rate(fields: &Fields<'_>, scene: &Scene<'_>) -> f64 {
         Some((Rate::PerSecond(rate), _)) => rate,
         Some((Rate::Max, span)) => {
             let problem = Problem::error(span, "requesters do not support `rate` = \"max\"");
-            scene.report(problem.hint("use a rate such as \"5/s\", and raise `count` for more load"));
+            scene.report(
+                problem.hint("use a rate such as \"5/s\", and raise `count` for more load"),
+            );
             1.0
         }
         None => 1.0,
@@ -39,12 +48,20 @@ fn list(fields: &Fields<'_>, scene: &Scene<'_>) -> TopicList {
         Some(TextsOrText::Text(word)) if word.value == "none" => TopicList::Nothing,
         Some(TextsOrText::Text(word)) => {
             let problem = Problem::error(word.span, format!("`list` cannot be \"{}\"", word.value));
-            scene.report(problem.hint("use \"all\", \"none\", or a list of topics such as `list = [\"orders\"]`"));
+            scene.report(
+                problem.hint(
+                    "use \"all\", \"none\", or a list of topics such as `list = [\"orders\"]`",
+                ),
+            );
             TopicList::All
         }
         Some(TextsOrText::Texts(names)) => {
             if names.is_empty() {
-                fields.reject("list", "`list` must not be empty", "use \"none\" to send an empty topic list");
+                fields.reject(
+                    "list",
+                    "`list` must not be empty",
+                    "use \"none\" to send an empty topic list",
+                );
             }
             let named = names.iter().flat_map(|name| scene.topics_named(name));
             TopicList::Named(named.map(|name| TopicName::from(name.as_str())).collect())

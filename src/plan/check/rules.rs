@@ -18,7 +18,10 @@ const NAMESPACE_BYTES_MAX: usize = 32;
 
 pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>) -> Vec<RuleSpec> {
     if let Some(fields) = sections.get(RULES_MAX) {
-        let problem = Problem::error(fields.span.clone(), format!("a plan may have at most {RULES_MAX} rules"));
+        let problem = Problem::error(
+            fields.span.clone(),
+            format!("a plan may have at most {RULES_MAX} rules"),
+        );
         scene.report(problem.hint("use `times`, or split the plan"));
         return Vec::new();
     }
@@ -26,39 +29,71 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
     let mut names: Vec<(String, Option<&str>)> = Vec::new();
     let mut rules = Vec::new();
     for (fields, number) in sections.iter().zip(1..) {
-        let name = fields.text("name").and_then(|name| words::name(&name, "name", fields.problems));
+        let name = fields
+            .text("name")
+            .and_then(|name| words::name(&name, "name", fields.problems));
         let name = name.map_or_else(|| format!("rule-{number}"), str::to_owned);
         if names.iter().any(|(known, _)| *known == name) {
-            fields.reject("name", format!("there is already a rule `{name}`"), "choose another name");
+            fields.reject(
+                "name",
+                format!("there is already a rule `{name}`"),
+                "choose another name",
+            );
         }
         let app = application(fields, apps, scene);
         let app_name = app.map(|app| app.name.as_str());
         let after = fields.text("after");
-        let earlier = || names.iter().filter(|(_, of)| of.zip(app_name).is_none_or(|(of, app)| of == app)).map(|(name, _)| name.as_str());
-        if let Some(after) = after.as_ref().filter(|after| earlier().all(|name| name != after.value)) {
-            let problem = Problem::error(after.span.clone(), format!("`{}` is not an earlier rule of this application", after.value));
+        let earlier = || {
+            names
+                .iter()
+                .filter(|(_, of)| of.zip(app_name).is_none_or(|(of, app)| of == app))
+                .map(|(name, _)| name.as_str())
+        };
+        if let Some(after) = after
+            .as_ref()
+            .filter(|after| earlier().all(|name| name != after.value))
+        {
+            let problem = Problem::error(
+                after.span.clone(),
+                format!(
+                    "`{}` is not an earlier rule of this application",
+                    after.value
+                ),
+            );
             scene.report(problem.hint("give that rule a `name`, and put it first"));
         }
         let fault = fault(fields, app, scene);
         let within = fields.duration("within");
         if let (Some(app), Some(fault), Some(within)) = (app, fault, within) {
             let after = after.map(|after| after.value.to_owned());
-            rules.push(RuleSpec { name: name.clone(), app: app.name.clone(), after, within, fault });
+            rules.push(RuleSpec {
+                name: name.clone(),
+                app: app.name.clone(),
+                after,
+                within,
+                fault,
+            });
         }
         names.push((name, app_name));
     }
     rules
 }
 
-fn application<'a>(fields: &Fields<'_>, apps: &'a [AppSpec], scene: &Scene<'_>) -> Option<&'a AppSpec> {
+fn application<'a>(
+    fields: &Fields<'_>,
+    apps: &'a [AppSpec],
+    scene: &Scene<'_>,
+) -> Option<&'a AppSpec> {
     let problem = match (fields.text("app"), apps) {
-        (_, []) => {
-            Problem::error(fields.span.clone(), "[[rule]] requires an application").hint("give a command after `--`, or add [[apps]]")
-        }
+        (_, []) => Problem::error(fields.span.clone(), "[[rule]] requires an application")
+            .hint("give a command after `--`, or add [[apps]]"),
         (None, [only]) => return Some(only),
-        (None, _) => Problem::error(fields.span.clone(), "[[rule]] requires `app`, because there are several applications")
-            .hint(format!("for example `app = \"{}\"`", apps[0].name))
-            .absent(),
+        (None, _) => Problem::error(
+            fields.span.clone(),
+            "[[rule]] requires `app`, because there are several applications",
+        )
+        .hint(format!("for example `app = \"{}\"`", apps[0].name))
+        .absent(),
         (Some(name), _) => match apps.iter().find(|app| app.name == name.value) {
             Some(app) => return Some(app),
             None => Problem::error(name.span, format!("`{}` is not an application", name.value))
@@ -72,22 +107,42 @@ fn application<'a>(fields: &Fields<'_>, apps: &'a [AppSpec], scene: &Scene<'_>) 
 fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Option<RequestFault> {
     let action = fields.choice("action").and_then(RuleAction::named)?;
     let is_error = matches!(action, RuleAction::Error | RuleAction::ErrorAfter);
-    let needs_delay = matches!(action, RuleAction::Delay | RuleAction::Hold | RuleAction::Pause);
-    let takes_delay = !matches!(action, RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict);
+    let needs_delay = matches!(
+        action,
+        RuleAction::Delay | RuleAction::Hold | RuleAction::Pause
+    );
+    let takes_delay = !matches!(
+        action,
+        RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict
+    );
     for (key, is_required, is_allowed, example) in [
         ("error", is_error, is_error, "NOT_COORDINATOR"),
         ("delay", needs_delay, takes_delay, "2s"),
         ("for", false, is_error || action == RuleAction::Reset, "1s"),
     ] {
         if is_required && !fields.has(key) {
-            let problem = Problem::error(fields.span.clone(), format!("`{}` requires `{key}`", action.name()));
-            scene.report(problem.hint(format!("for example `{key} = \"{example}\"`")).absent());
+            let problem = Problem::error(
+                fields.span.clone(),
+                format!("`{}` requires `{key}`", action.name()),
+            );
+            scene.report(
+                problem
+                    .hint(format!("for example `{key} = \"{example}\"`"))
+                    .absent(),
+            );
         } else if !is_allowed && fields.has(key) {
-            fields.reject_key(key, format!("`{key}` does not apply to `{}`", action.name()), "remove this key");
+            fields.reject_key(
+                key,
+                format!("`{key}` does not apply to `{}`", action.name()),
+                "remove this key",
+            );
         }
     }
     if let Some(app) = app.filter(|app| app.listen.is_some() && action == RuleAction::AddInstance) {
-        let problem = Problem::error(fields.span_of("action"), format!("`{}` has `listen`, which serves one instance", app.name));
+        let problem = Problem::error(
+            fields.span_of("action"),
+            format!("`{}` has `listen`, which serves one instance", app.name),
+        );
         scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
     }
     let fault = RequestFault {
@@ -101,22 +156,39 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
         nth: fields.integer("nth")?,
         times: fields.integer("times")?,
         action,
-        delay_ms: fields.duration("delay").map(|delay| delay.as_millis() as u64),
+        delay_ms: fields
+            .duration("delay")
+            .map(|delay| delay.as_millis() as u64),
         for_ms: fields.duration("for").map(|time| time.as_millis() as u64),
         wait_ms: fields.duration("wait").map(|time| time.as_millis() as u64),
     };
     if fields.has("wait") && !fields.has("after") {
-        fields.reject_key("wait", "`wait` requires `after`", "name the rule from whose firing it counts");
+        fields.reject_key(
+            "wait",
+            "`wait` requires `after`",
+            "name the rule from whose firing it counts",
+        );
     }
     if fault.phase == Some(ClientPhase::Retry) && (fault.api != "Produce" || !fields.has("after")) {
-        let problem = Problem::error(fields.span_of("phase"), "the phase `retry` requires `api = \"Produce\"` and `after`");
-        scene.report(problem.hint("name the rule at whose Produce request the records were first sent, or use `recovery`"));
+        let problem = Problem::error(
+            fields.span_of("phase"),
+            "the phase `retry` requires `api = \"Produce\"` and `after`",
+        );
+        scene.report(problem.hint(
+            "name the rule at whose Produce request the records were first sent, or use `recovery`",
+        ));
     }
     warn_if_unrealistic(&fault, fields, scene);
     Some(fault)
 }
 
-fn warn_if_unrealistic(RequestFault { api, action, error, .. }: &RequestFault, fields: &Fields<'_>, scene: &Scene<'_>) {
+fn warn_if_unrealistic(
+    RequestFault {
+        api, action, error, ..
+    }: &RequestFault,
+    fields: &Fields<'_>,
+    scene: &Scene<'_>,
+) {
     let Some(error) = error else { return };
     let message = match broker_error(api, error) {
         None => format!("{error} is not among the errors that a healthy setup returns for {api}"),
@@ -125,16 +197,31 @@ fn warn_if_unrealistic(RequestFault { api, action, error, .. }: &RequestFault, f
         }
         Some(_) => return,
     };
-    scene.report(Problem::warning(fields.span_of("error"), message).hint("a failure under this rule may be no defect of the client"));
+    scene.report(
+        Problem::warning(fields.span_of("error"), message)
+            .hint("a failure under this rule may be no defect of the client"),
+    );
 }
 
 pub(super) fn namespace(root: &Fields<'_>) -> Option<String> {
     let name = root.text("namespace")?;
     let is_allowed = |one: char| one.is_ascii_alphanumeric() || one == '-' || one == '_';
-    if name.value.starts_with(char::is_alphanumeric) && name.value.chars().all(is_allowed) && name.value.len() <= NAMESPACE_BYTES_MAX {
+    if name.value.starts_with(char::is_alphanumeric)
+        && name.value.chars().all(is_allowed)
+        && name.value.len() <= NAMESPACE_BYTES_MAX
+    {
         return Some(name.value.to_owned());
     }
-    let hint = format!("use up to {NAMESPACE_BYTES_MAX} letters, digits, `-` and `_`, beginning with a letter or digit");
-    root.problems.push(Problem::error(name.span, format!("`namespace` = {:?} is not a valid prefix", name.value)).hint(hint));
+    let hint = format!(
+        "use up to {NAMESPACE_BYTES_MAX} letters, digits, `-` and `_`, beginning with a letter or \
+         digit"
+    );
+    root.problems.push(
+        Problem::error(
+            name.span,
+            format!("`namespace` = {:?} is not a valid prefix", name.value),
+        )
+        .hint(hint),
+    );
     None
 }

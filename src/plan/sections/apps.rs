@@ -5,18 +5,38 @@ use crate::grammar::{Key, Kind, NAME, OneOf, PATH, TEXT, Table, arguments, choic
 use crate::ids::SECURITY_PROTOCOLS;
 use crate::model::MEMBERS_MAX;
 
-pub(super) const PORT: Kind = Kind::Integer { min: 1, max: u16::MAX as u64 };
-pub(super) const ENV: Key =
-    key("env", Kind::Config { producer: false }, Optional, "env = { BROKERS = \"{bootstrap}\" }", "Additional environment variables.");
-pub(super) const DIRECTORY: Key =
-    key("directory", PATH, Optional, "directory = \".\"", "Working directory, relative to the plan. Default: the current directory.");
+pub(super) const PORT: Kind = Kind::Integer {
+    min: 1,
+    max: u16::MAX as u64,
+};
+pub(super) const ENV: Key = key(
+    "env",
+    Kind::Config { producer: false },
+    Optional,
+    "env = { BROKERS = \"{bootstrap}\" }",
+    "Additional environment variables.",
+);
+pub(super) const DIRECTORY: Key = key(
+    "directory",
+    PATH,
+    Optional,
+    "directory = \".\"",
+    "Working directory, relative to the plan. Default: the current directory.",
+);
 
 pub(super) static APPS: Table = arguments(
     "[[apps]]",
     "apps",
-    "An unmodified application, measured from the wire. Requires `command`, `image` or `compose`, and `--allow-exec`.",
+    "An unmodified application, measured from the wire. Requires `command`, `image` or `compose`, \
+     and `--allow-exec`.",
     &[
-        key("name", NAME, Required, "name = \"service\"", "Application name. Instances are NAME/0, NAME/1 and so on."),
+        key(
+            "name",
+            NAME,
+            Required,
+            "name = \"service\"",
+            "Application name. Instances are NAME/0, NAME/1 and so on.",
+        ),
         key(
             "command",
             Kind::List(&TEXT),
@@ -24,7 +44,13 @@ pub(super) static APPS: Table = arguments(
             "command = [\"python\", \"service.py\", \"{bootstrap}\"]",
             "Program and arguments, without a shell. `{bootstrap}` and `{instance}` are replaced.",
         ),
-        key("image", TEXT, Optional, "image = \"service:1.4\"", "Local container image. `command` replaces its entry point."),
+        key(
+            "image",
+            TEXT,
+            Optional,
+            "image = \"service:1.4\"",
+            "Local container image. `command` replaces its entry point.",
+        ),
         key(
             "compose",
             Kind::Table(&COMPOSE),
@@ -34,15 +60,31 @@ pub(super) static APPS: Table = arguments(
         ),
         ENV,
         DIRECTORY,
-        key("listen", PORT, Optional, "listen = 9092", "Fixed port of a bootstrap server, for an address in the code. One instance only."),
+        key(
+            "listen",
+            PORT,
+            Optional,
+            "listen = 9092",
+            "Fixed port of a bootstrap server, for an address in the code. One instance only.",
+        ),
         key(
             "security",
             Kind::Table(&SECURITY),
             Optional,
             "security = { protocol = \"SASL_SSL\" }",
-            "TLS and SASL between the application and its proxy. Default: plaintext, with the SASL of the cluster.",
+            "TLS and SASL between the application and its proxy. Default: plaintext, with the \
+             SASL of the cluster.",
         ),
-        key("count", Kind::Integer { min: 0, max: MEMBERS_MAX }, Default("1"), "count = 3", "Initial number of instances."),
+        key(
+            "count",
+            Kind::Integer {
+                min: 0,
+                max: MEMBERS_MAX,
+            },
+            Default("1"),
+            "count = 3",
+            "Initial number of instances.",
+        ),
         key(
             "start-within",
             Kind::Duration,
@@ -50,12 +92,18 @@ pub(super) static APPS: Table = arguments(
             "start-within = \"2m\"",
             "How long the warm-up waits for the first connection.",
         ),
-        choice("kind", &["service", "job"], "kind = \"job\"", "A `job` may exit with 0 while input waits."),
+        choice(
+            "kind",
+            &["service", "job"],
+            "kind = \"job\"",
+            "A `job` may exit with 0 while input waits.",
+        ),
         choice(
             "restart",
             &["never", "always"],
             "restart = \"always\"",
-            "`always` starts a process again 1 s after it has exited by itself. Only a crash loop then fails the run.",
+            "`always` starts a process again 1 s after it has exited by itself. Only a crash loop \
+             then fails the run.",
         ),
         choice(
             "writes",
@@ -68,7 +116,8 @@ pub(super) static APPS: Table = arguments(
             Kind::List(&NAME),
             Optional,
             "existing-topics = [\"customers\"]",
-            "Topics of the cluster of `--bootstrap` that it may read. Writing to them requires `--allow-writes`.",
+            "Topics of the cluster of `--bootstrap` that it may read. Writing to them requires \
+             `--allow-writes`.",
         ),
         key(
             "ignore-topics",
@@ -85,7 +134,10 @@ pub(super) static APPS: Table = arguments(
             "The longest extension of the run while the application has not recovered.",
         ),
     ],
-    &[OneOf { keys: &["image", "compose", "directory"], required: false }],
+    &[OneOf {
+        keys: &["image", "compose", "directory"],
+        required: false,
+    }],
 );
 
 static SECURITY: Table = arguments(
@@ -95,7 +147,9 @@ static SECURITY: Table = arguments(
     &[
         key(
             "protocol",
-            Kind::Choice { words: &SECURITY_PROTOCOLS },
+            Kind::Choice {
+                words: &SECURITY_PROTOCOLS,
+            },
             Required,
             "protocol = \"SASL_SSL\"",
             "The application's `security.protocol`.",
@@ -105,7 +159,8 @@ static SECURITY: Table = arguments(
             Kind::List(&PATH),
             Optional,
             "certificate = [\"tls.crt\", \"tls.key\"]",
-            "PEM files with the proxy's certificate and key. By default they are generated, and the application gets the CA.",
+            "PEM files with the proxy's certificate and key. By default they are generated, and \
+             the application gets the CA.",
         ),
         key(
             "session",
@@ -121,21 +176,59 @@ static SECURITY: Table = arguments(
 static COMPOSE: Table = arguments(
     "`compose` of `[[apps]]`",
     "compose-service",
-    "A Compose service, run in a project of its own with a private network and new volumes. Its images must be present.",
+    "A Compose service, run in a project of its own with a private network and new volumes. Its \
+     images must be present.",
     &[
-        key("file", PATH, Default("compose.yaml"), "file = \"docker-compose.yml\"", "Compose file, relative to the plan."),
+        key(
+            "file",
+            PATH,
+            Default("compose.yaml"),
+            "file = \"docker-compose.yml\"",
+            "Compose file, relative to the plan.",
+        ),
         key(
             "overrides",
             Kind::List(&PATH),
             Optional,
             "overrides = [\"compose.test.yaml\"]",
-            "Files to merge into it. Default: `compose.override.yaml` or its like, if Compose would use it.",
+            "Files to merge into it. Default: `compose.override.yaml` or its like, if Compose \
+             would use it.",
         ),
-        key("service", NAME, Required, "service = \"billing\"", "The service to test."),
-        key("with", Kind::List(&NAME), Optional, "with = [\"postgres\"]", "Other services to start first. By default, there are none."),
-        key("kafka-host", NAME, Default("kafka"), "kafka-host = \"broker\"", "Host name that leads to `listen` in the container."),
-        key("private-mounts", Kind::List(&PATH), Optional, "private-mounts = [\"./pgdata\"]", "Bind mounts to replace with new volumes."),
-        key("shared-mounts", Kind::List(&PATH), Optional, "shared-mounts = [\"./src\"]", "Bind mounts that the run may write to."),
+        key(
+            "service",
+            NAME,
+            Required,
+            "service = \"billing\"",
+            "The service to test.",
+        ),
+        key(
+            "with",
+            Kind::List(&NAME),
+            Optional,
+            "with = [\"postgres\"]",
+            "Other services to start first. By default, there are none.",
+        ),
+        key(
+            "kafka-host",
+            NAME,
+            Default("kafka"),
+            "kafka-host = \"broker\"",
+            "Host name that leads to `listen` in the container.",
+        ),
+        key(
+            "private-mounts",
+            Kind::List(&PATH),
+            Optional,
+            "private-mounts = [\"./pgdata\"]",
+            "Bind mounts to replace with new volumes.",
+        ),
+        key(
+            "shared-mounts",
+            Kind::List(&PATH),
+            Optional,
+            "shared-mounts = [\"./src\"]",
+            "Bind mounts that the run may write to.",
+        ),
     ],
     &[],
 );

@@ -6,7 +6,10 @@ use crate::plan::scaling::PRODUCERS_MAX;
 
 pub(super) const PER_TOPIC: Key = key(
     "per-topic",
-    Kind::Integer { min: 1, max: PRODUCERS_MAX },
+    Kind::Integer {
+        min: 1,
+        max: PRODUCERS_MAX,
+    },
     Optional,
     "per-topic = 4",
     "Number of producers for each topic, instead of `count`. Each writes only to its own topic.",
@@ -18,17 +21,25 @@ pub(super) const EXISTING_TOPICS: Key = key(
     Kind::List(&NAME),
     Optional,
     "existing-topics = [\"orders\"]",
-    "Topics that the cluster of `--bootstrap` already has, instead of `topics`. Writing to them requires `--allow-writes`.",
+    "Topics that the cluster of `--bootstrap` already has, instead of `topics`. Writing to them \
+     requires `--allow-writes`.",
 );
 
-pub(super) const TOPICS_CHOICE: OneOf = OneOf { keys: &["topics", "existing-topics"], required: true };
+pub(super) const TOPICS_CHOICE: OneOf = OneOf {
+    keys: &["topics", "existing-topics"],
+    required: true,
+};
 
 pub(super) const RECORDS: Key = key(
     "records",
-    Kind::Integer { min: 1, max: i64::MAX as u64 },
+    Kind::Integer {
+        min: 1,
+        max: i64::MAX as u64,
+    },
     Optional,
     "records = 1000000",
-    "Number of records after which the group stops. A run without steps ends when all its groups have stopped.",
+    "Number of records after which the group stops. A run without steps ends when all its groups \
+     have stopped.",
 );
 
 pub(super) const SCHEDULE: Key = key(
@@ -36,7 +47,8 @@ pub(super) const SCHEDULE: Key = key(
     Kind::Tables(&PERIOD),
     Optional,
     "schedule = [{ for = \"9s\", level = 0.1 }, { for = \"1s\", level = 1 }]",
-    "Varies the rate in ramps, steps or bursts. `rate` is then the peak, and the periods repeat until the load ends.",
+    "Varies the rate in ramps, steps or bursts. `rate` is then the peak, and the periods repeat \
+     until the load ends.",
 );
 
 static PERIOD: Table = arguments(
@@ -44,9 +56,27 @@ static PERIOD: Table = arguments(
     "schedule",
     "A time in which the rate is constant, or changes linearly.",
     &[
-        key("for", Kind::Duration, Required, "for = \"10s\"", "Duration of the period."),
-        key("level", Kind::Ratio, Required, "level = 0.5", "Rate at its start, as a share of `rate`."),
-        key("to", Kind::Ratio, Optional, "to = 1", "Rate at its end, as a share of `rate`. Default: `level`."),
+        key(
+            "for",
+            Kind::Duration,
+            Required,
+            "for = \"10s\"",
+            "Duration of the period.",
+        ),
+        key(
+            "level",
+            Kind::Ratio,
+            Required,
+            "level = 0.5",
+            "Rate at its start, as a share of `rate`.",
+        ),
+        key(
+            "to",
+            Kind::Ratio,
+            Optional,
+            "to = 1",
+            "Rate at its end, as a share of `rate`. Default: `level`.",
+        ),
     ],
     &[],
 );

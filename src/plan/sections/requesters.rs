@@ -9,27 +9,41 @@ pub(super) static REQUESTERS: Table = Table {
     id: "requesters",
     about: "A group of clients that send only Metadata requests.",
     keys: &[
-        key("name", NAME, Required, "name = \"storm\"", "Group name. Client IDs are NAME-0, NAME-1 and so on."),
+        key(
+            "name",
+            NAME,
+            Required,
+            "name = \"storm\"",
+            "Group name. Client IDs are NAME-0, NAME-1 and so on.",
+        ),
         key(
             "count",
-            Kind::Integer { min: 1, max: 10_000 },
+            Kind::Integer {
+                min: 1,
+                max: 10_000,
+            },
             Default("1"),
             "count = 20",
             "Number of requesters. Each has its own connection.",
         ),
         key(
             "rate",
-            Kind::Text { what: "a rate in quotes", pattern: r"^[0-9]+(\.[0-9]+)? */ *(s|min|h)$" },
+            Kind::Text {
+                what: "a rate in quotes",
+                pattern: r"^[0-9]+(\.[0-9]+)? */ *(s|min|h)$",
+            },
             Required,
             "rate = \"5/s\"",
-            "Open-loop request rate of each requester. Slow or failed requests do not cause later ones to be skipped.",
+            "Open-loop request rate of each requester. Slow or failed requests do not cause later \
+             ones to be skipped.",
         ),
         key(
             "list",
             Kind::TopicList,
             Required,
             "list = \"all\"",
-            "Topics to request. \"all\" sends a null list (every topic); \"none\" sends an empty list (brokers only).",
+            "Topics to request. \"all\" sends a null list (every topic); \"none\" sends an empty \
+             list (brokers only).",
         ),
         key(
             "active",

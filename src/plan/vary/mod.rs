@@ -5,7 +5,8 @@
 //! --along PATH=V1,V2  -> path, value  > axes -> variants: patch the text, parse and check it like any other plan
 //! ```
 //!
-//! Pure. Each variant (a "cell" in stored results) is a complete plan, whose text is stored with its runs.
+//! Pure. Each variant (a "cell" in stored results) is a complete plan, whose text is stored with
+//! its runs.
 
 mod patch;
 mod path;
@@ -70,7 +71,10 @@ pub struct Variant {
 #[derive(Debug, thiserror::Error)]
 pub enum VaryError {
     /// An argument is malformed.
-    #[error("{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary 'producers.*.config.\"metadata.max.age.ms\"=5s,60s'")]
+    #[error(
+        "{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary \
+         'producers.*.config.\"metadata.max.age.ms\"=5s,60s'"
+    )]
     Unreadable {
         /// The argument.
         change: String,
@@ -92,7 +96,10 @@ pub enum VaryError {
         misses: Vec<String>,
     },
     /// There are too many combinations.
-    #[error("{cells} variants exceed the limit of {VARIANTS_MAX}; vary fewer keys, or pair keys with --along")]
+    #[error(
+        "{cells} variants exceed the limit of {VARIANTS_MAX}; vary fewer keys, or pair keys with \
+         --along"
+    )]
     TooMany {
         /// The number of combinations.
         cells: usize,
@@ -107,7 +114,9 @@ pub enum VaryError {
 
 impl From<Problems> for VaryError {
     fn from(problems: Problems) -> Self {
-        Self::Invalid { problems: vec![problems] }
+        Self::Invalid {
+            problems: vec![problems],
+        }
     }
 }
 
@@ -123,7 +132,11 @@ impl VaryError {
 }
 
 fn rendered(problems: &[Problems], colour: bool) -> String {
-    problems.iter().map(|problems| problems.render(colour)).collect::<Vec<_>>().join("\n\n")
+    problems
+        .iter()
+        .map(|problems| problems.render(colour))
+        .collect::<Vec<_>>()
+        .join("\n\n")
 }
 
 #[derive(Debug)]
@@ -136,26 +149,54 @@ struct Varied {
 #[derive(Debug)]
 struct Axis(Vec<Varied>);
 
-/// Every combination of values as a plan of its own. The last key of the command line changes fastest.
-pub fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
-    if let Some(change) = changes.iter().find(|(Change::Vary(text) | Change::Along(text))| masked(text).is_some()) {
-        let why = "a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned();
-        return Err(VaryError::Unfit { change: change.to_string(), why });
+/// Every combination of values as a plan of its own. The last key of the command line changes
+/// fastest.
+pub fn variants(
+    plan_path: &str,
+    text: &str,
+    changes: &[Change],
+) -> Result<Vec<Variant>, VaryError> {
+    if let Some(change) = changes
+        .iter()
+        .find(|(Change::Vary(text) | Change::Along(text))| masked(text).is_some())
+    {
+        let why = "a secret cannot be varied, because values appear in variant names, directory \
+                   names and reports"
+            .to_owned();
+        return Err(VaryError::Unfit {
+            change: change.to_string(),
+            why,
+        });
     }
     stored_variants(plan_path, text, changes)
 }
 
-/// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
-pub(crate) fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+/// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison
+/// must still resume.
+pub(crate) fn stored_variants(
+    plan_path: &str,
+    text: &str,
+    changes: &[Change],
+) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Remove)
 }
 
-/// The variants with the texts that the first release gave them: it left other spellings of a varied property in place.
-pub(crate) fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+/// The variants with the texts that the first release gave them: it left other spellings of a
+/// varied property in place.
+pub(crate) fn released_variants(
+    plan_path: &str,
+    text: &str,
+    changes: &[Change],
+) -> Result<Vec<Variant>, VaryError> {
     variants_with(plan_path, text, changes, Aliases::Keep)
 }
 
-fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Variant>, VaryError> {
+fn variants_with(
+    plan_path: &str,
+    text: &str,
+    changes: &[Change],
+    aliases: Aliases,
+) -> Result<Vec<Variant>, VaryError> {
     let axes = axes(changes)?;
     let count = count(&axes)?;
     let mut variants = Vec::new();
@@ -172,7 +213,9 @@ fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Alias
         }
     }
     if !misses.is_empty() {
-        return Err(VaryError::Nowhere { misses: misses.into_iter().collect() });
+        return Err(VaryError::Nowhere {
+            misses: misses.into_iter().collect(),
+        });
     }
     if !problems.is_empty() {
         return Err(VaryError::Invalid { problems });
@@ -184,21 +227,35 @@ fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Alias
 pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
     let axes = axes(changes).unwrap_or_default();
     (0..count(&axes).unwrap_or(0))
-        .filter_map(|combination| patched(text, &axes, &chosen(&axes, combination), Aliases::Remove).ok())
+        .filter_map(|combination| {
+            patched(text, &axes, &chosen(&axes, combination), Aliases::Remove).ok()
+        })
         .collect()
 }
 
 fn count(axes: &[Axis]) -> Result<usize, VaryError> {
-    let count = axes.iter().fold(1_usize, |count, axis| count.saturating_mul(axis.0[0].values.len()));
-    if count > VARIANTS_MAX { Err(VaryError::TooMany { cells: count }) } else { Ok(count) }
+    let count = axes.iter().fold(1_usize, |count, axis| {
+        count.saturating_mul(axis.0[0].values.len())
+    });
+    if count > VARIANTS_MAX {
+        Err(VaryError::TooMany { cells: count })
+    } else {
+        Ok(count)
+    }
 }
 
 fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
     let (mut axes, mut seen): (Vec<Axis>, Vec<String>) = (Vec::new(), Vec::new());
     for change in changes {
         let (Change::Vary(text) | Change::Along(text)) = change;
-        let unreadable = |why: &str| VaryError::Unreadable { change: change.to_string(), why: why.to_owned() };
-        let rejected = |why: String| VaryError::Unfit { change: change.to_string(), why };
+        let unreadable = |why: &str| VaryError::Unreadable {
+            change: change.to_string(),
+            why: why.to_owned(),
+        };
+        let rejected = |why: String| VaryError::Unfit {
+            change: change.to_string(),
+            why,
+        };
         let (path, values) = split(text).ok_or_else(|| unreadable("missing `=` after the path"))?;
         let varied = Varied {
             path: path::read(path).map_err(unreadable)?,
@@ -211,18 +268,34 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         seen.push(path);
         match change {
             Change::Vary(_) => {
-                let texts: Vec<&str> = varied.values.iter().map(|value| value.text.as_str()).collect();
-                if let Some(twice) = texts.iter().enumerate().find_map(|(at, text)| texts[..at].contains(text).then_some(text)) {
-                    return Err(rejected(format!("the value `{twice}` is listed twice; use --repeat to run each variant more than once")));
+                let texts: Vec<&str> = varied
+                    .values
+                    .iter()
+                    .map(|value| value.text.as_str())
+                    .collect();
+                if let Some(twice) = texts
+                    .iter()
+                    .enumerate()
+                    .find_map(|(at, text)| texts[..at].contains(text).then_some(text))
+                {
+                    return Err(rejected(format!(
+                        "the value `{twice}` is listed twice; use --repeat to run each variant \
+                         more than once"
+                    )));
                 }
                 axes.push(Axis(vec![varied]));
             }
             Change::Along(_) => {
-                let axis = axes.last_mut().ok_or_else(|| rejected("--along must follow a --vary".to_owned()))?;
+                let axis = axes
+                    .last_mut()
+                    .ok_or_else(|| rejected("--along must follow a --vary".to_owned()))?;
                 let wanted = axis.0[0].values.len();
                 let found = varied.values.len();
                 if wanted != found {
-                    return Err(rejected(format!("found {found} values, but the paired key `{}` has {wanted}", axis.0[0].path)));
+                    return Err(rejected(format!(
+                        "found {found} values, but the paired key `{}` has {wanted}",
+                        axis.0[0].path
+                    )));
                 }
                 axis.0.push(varied);
             }
@@ -237,9 +310,15 @@ fn masked(text: &str) -> Option<String> {
         return Some(secret::mask_text(text)).filter(|masked| masked != text);
     };
     // The rest of the path can contain topic and group names, which say nothing about the value.
-    let property = path.split_once(".config.").map_or("", |(_, property)| property);
+    let property = path
+        .split_once(".config.")
+        .map_or("", |(_, property)| property);
     let is_secret = masking::names::has_secret_ending(path) || secret::is_secret(property);
-    let assignment = if is_secret { format!("password={values}") } else { values.to_owned() };
+    let assignment = if is_secret {
+        format!("password={values}")
+    } else {
+        values.to_owned()
+    };
     (secret::mask_text(&assignment) != assignment).then(|| format!("{path}={}", masking::MASK))
 }
 
@@ -271,29 +350,73 @@ fn chosen(axes: &[Axis], combination: usize) -> Vec<usize> {
 }
 
 /// The keys of a combination with their values, in the order of the command line.
-fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (&'a KeyPath, &'a KeyValue)> {
-    axes.iter().zip(chosen).flat_map(|(axis, index)| axis.0.iter().map(move |varied| (&varied.path, &varied.values[*index])))
+fn settings<'a>(
+    axes: &'a [Axis],
+    chosen: &'a [usize],
+) -> impl Iterator<Item = (&'a KeyPath, &'a KeyValue)> {
+    axes.iter().zip(chosen).flat_map(|(axis, index)| {
+        axis.0
+            .iter()
+            .map(move |varied| (&varied.path, &varied.values[*index]))
+    })
 }
 
 /// The plan text of a combination, or a message for each path that does not exist.
-fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Result<String, Vec<String>> {
-    let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
+fn patched(
+    text: &str,
+    axes: &[Axis],
+    chosen: &[usize],
+    aliases: Aliases,
+) -> Result<String, Vec<String>> {
+    let mut document = text
+        .parse::<DocumentMut>()
+        .map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
-        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {miss}"))
+        patch::set(&mut document, path, value, aliases)
+            .err()
+            .map(|miss| format!("cannot vary `{path}`: {miss}"))
     };
     let misses: Vec<String> = settings(axes, chosen).filter_map(set).collect();
-    if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }
+    if misses.is_empty() {
+        Ok(document.to_string())
+    } else {
+        Err(misses)
+    }
 }
 
-fn variant(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Variant, Problems> {
+fn variant(
+    plan_path: &str,
+    text: &str,
+    axes: &[Axis],
+    chosen: &[usize],
+) -> Result<Variant, Problems> {
     // A key with a single value does not distinguish variants.
-    let distinguishing = axes.iter().zip(chosen).filter(|(axis, _)| axis.0[0].values.len() > 1);
-    let name = distinguishing.map(|(axis, index)| axis.0[0].values[*index].text.clone()).collect::<Vec<_>>().join(", ");
-    let shown = if name.is_empty() { plan_path.to_owned() } else { format!("{plan_path} with {name}") };
+    let distinguishing = axes
+        .iter()
+        .zip(chosen)
+        .filter(|(axis, _)| axis.0[0].values.len() > 1);
+    let name = distinguishing
+        .map(|(axis, index)| axis.0[0].values[*index].text.clone())
+        .collect::<Vec<_>>()
+        .join(", ");
+    let shown = if name.is_empty() {
+        plan_path.to_owned()
+    } else {
+        format!("{plan_path} with {name}")
+    };
     let mut checked = super::read(&shown, text)?;
     plan_path.clone_into(&mut checked.plan.source.path);
-    let settings = settings(axes, chosen).map(|(path, value)| Setting { path: path.to_string(), value: value.text.clone() }).collect();
-    Ok(Variant { name, settings, checked })
+    let settings = settings(axes, chosen)
+        .map(|(path, value)| Setting {
+            path: path.to_string(),
+            value: value.text.clone(),
+        })
+        .collect();
+    Ok(Variant {
+        name,
+        settings,
+        checked,
+    })
 }
 
 #[cfg(test)]

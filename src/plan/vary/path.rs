@@ -25,7 +25,12 @@ impl PathSegment {
 
 impl fmt::Display for KeyPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_bare = |word: &str| !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
+        let is_bare = |word: &str| {
+            !word.is_empty()
+                && word
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
+        };
         for (index, segment) in self.0.iter().enumerate() {
             let dot = if index == 0 { "" } else { "." };
             match segment {
@@ -50,7 +55,14 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
             _ => {
                 let end = rest.find('.').unwrap_or(rest.len());
                 let word = rest[..end].trim();
-                (if word == "*" { PathSegment::Wildcard } else { PathSegment::Word(word.to_owned()) }, &rest[end..])
+                (
+                    if word == "*" {
+                        PathSegment::Wildcard
+                    } else {
+                        PathSegment::Word(word.to_owned())
+                    },
+                    &rest[end..],
+                )
             }
         };
         if segment.text().is_empty() {
@@ -61,7 +73,10 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
         if after.is_empty() {
             return Ok(KeyPath(segments));
         }
-        rest = after.strip_prefix('.').ok_or("expected a dot after the quoted segment")?.trim_start();
+        rest = after
+            .strip_prefix('.')
+            .ok_or("expected a dot after the quoted segment")?
+            .trim_start();
     }
 }
 
@@ -79,9 +94,17 @@ mod tests {
             ("phases.recovery", vec![word("phases"), word("recovery")]),
             (
                 r#"producers.*.config."metadata.max.age.ms""#,
-                vec![word("producers"), PathSegment::Wildcard, word("config"), word("metadata.max.age.ms")],
+                vec![
+                    word("producers"),
+                    PathSegment::Wildcard,
+                    word("config"),
+                    word("metadata.max.age.ms"),
+                ],
             ),
-            (" topic . 'a.b' . partitions ", vec![word("topic"), word("a.b"), word("partitions")]),
+            (
+                " topic . 'a.b' . partitions ",
+                vec![word("topic"), word("a.b"), word("partitions")],
+            ),
             ("step.0.at", vec![word("step"), word("0"), word("at")]),
         ];
         for (text, expected) in rows {
@@ -98,7 +121,10 @@ mod tests {
 
     #[test]
     fn a_path_is_shown_as_it_can_be_written() {
-        for text in ["phases.recovery", r#"producers.*.config."metadata.max.age.ms""#] {
+        for text in [
+            "phases.recovery",
+            r#"producers.*.config."metadata.max.age.ms""#,
+        ] {
             assert_eq!(read(text).unwrap().to_string(), text);
         }
     }

@@ -8,32 +8,64 @@ use crate::plan::command::SET_MARK;
 
 /// The plan's text with the assignments applied in order, and the paths that they set.
 ///
-/// A comment at the end records each one as an argument of `--vary`, so that suggested comparisons can repeat it.
+/// A comment at the end records each one as an argument of `--vary`, so that suggested comparisons
+/// can repeat it.
 pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<String>), VaryError> {
-    let unparsed = |error: toml_edit::TomlError| VaryError::Nowhere { misses: vec![format!("cannot edit the plan: {}", error.message())] };
+    let unparsed = |error: toml_edit::TomlError| VaryError::Nowhere {
+        misses: vec![format!("cannot edit the plan: {}", error.message())],
+    };
     let mut document: DocumentMut = text.parse().map_err(unparsed)?;
     let mut applied: Vec<(String, String)> = Vec::new();
     for assignment in assignments {
         let hidden = masked(assignment);
         let change = format!("--set '{}'", hidden.as_ref().unwrap_or(assignment));
-        let rejected = |why: &str| VaryError::Unfit { change: change.clone(), why: why.to_owned() };
-        let malformed = |why: &str| rejected(&format!("{why}\n  write PATH=VALUE, for example --set producers.*.config.linger.ms=20"));
+        let rejected = |why: &str| VaryError::Unfit {
+            change: change.clone(),
+            why: why.to_owned(),
+        };
+        let malformed = |why: &str| {
+            rejected(&format!(
+                "{why}\n  write PATH=VALUE, for example --set producers.*.config.linger.ms=20"
+            ))
+        };
         if hidden.is_some() {
-            return Err(rejected("a secret cannot be set on the command line; use `[cluster.security]`, or put it in the plan"));
+            return Err(rejected(
+                "a secret cannot be set on the command line; use `[cluster.security]`, or put it \
+                 in the plan",
+            ));
         }
         if assignment.contains(char::is_control) {
-            return Err(malformed("the argument contains a line break or another control character"));
+            return Err(malformed(
+                "the argument contains a line break or another control character",
+            ));
         }
-        let (path, value) = split(assignment).ok_or_else(|| malformed("missing `=` after the path"))?;
+        let (path, value) =
+            split(assignment).ok_or_else(|| malformed("missing `=` after the path"))?;
         let path = path::read(path).map_err(malformed)?;
         let value = value.trim();
         // Unlike in `--vary`, a comma is part of the value, and the value may be empty.
         let is_single = value::list(value).is_some_and(|values| values.len() == 1);
-        let value = if is_single { value.to_owned() } else { toml::Value::from(value).to_string() };
-        patch::set(&mut document, &path, &KeyValue::read(&value), patch::Aliases::Remove).map_err(|error| rejected(&error))?;
+        let value = if is_single {
+            value.to_owned()
+        } else {
+            toml::Value::from(value).to_string()
+        };
+        patch::set(
+            &mut document,
+            &path,
+            &KeyValue::read(&value),
+            patch::Aliases::Remove,
+        )
+        .map_err(|error| rejected(&error))?;
         applied.retain(|(earlier, _)| *earlier != path.to_string());
         applied.push((path.to_string(), value));
     }
-    let marks: String = applied.iter().map(|(path, value)| format!("\n{SET_MARK}{path}={value}")).collect();
-    Ok((format!("{document}{marks}\n"), applied.into_iter().map(|(path, _)| path).collect()))
+    let marks: String = applied
+        .iter()
+        .map(|(path, value)| format!("\n{SET_MARK}{path}={value}"))
+        .collect();
+    Ok((
+        format!("{document}{marks}\n"),
+        applied.into_iter().map(|(path, _)| path).collect(),
+    ))
 }

@@ -19,10 +19,22 @@ impl KeyValue {
     pub(super) fn read(text: &str) -> Self {
         match text.parse::<Value>() {
             Ok(value) => {
-                let text = value.as_str().filter(|inner| !inner.is_empty()).unwrap_or(text).to_owned();
-                Self { text, value, is_bare: false }
+                let text = value
+                    .as_str()
+                    .filter(|inner| !inner.is_empty())
+                    .unwrap_or(text)
+                    .to_owned();
+                Self {
+                    text,
+                    value,
+                    is_bare: false,
+                }
             }
-            Err(_) => Self { text: text.to_owned(), value: Value::from(text), is_bare: true },
+            Err(_) => Self {
+                text: text.to_owned(),
+                value: Value::from(text),
+                is_bare: true,
+            },
         }
     }
 
@@ -37,12 +49,19 @@ impl KeyValue {
 
     /// For a key that takes a string: a number, such as the version 4.3, is taken as written.
     pub(super) fn string(&self) -> Value {
-        if self.value.is_integer() || self.value.is_float() { Value::from(self.text.as_str()) } else { self.plain() }
+        if self.value.is_integer() || self.value.is_float() {
+            Value::from(self.text.as_str())
+        } else {
+            self.plain()
+        }
     }
 
-    /// For a Kafka property: if its name ends in `.ms`, a bare duration is converted to milliseconds.
+    /// For a Kafka property: if its name ends in `.ms`, a bare duration is converted to
+    /// milliseconds.
     pub(super) fn property(&self, name: &str) -> Value {
-        let duration = units::duration(&self.text).ok().filter(|_| self.is_bare && name.ends_with(".ms"));
+        let duration = units::duration(&self.text)
+            .ok()
+            .filter(|_| self.is_bare && name.ends_with(".ms"));
         let milliseconds = duration.and_then(|duration| i64::try_from(duration.as_millis()).ok());
         milliseconds.map_or_else(|| self.plain(), Value::from)
     }
@@ -69,7 +88,10 @@ pub(super) fn list(text: &str) -> Option<Vec<KeyValue>> {
         }
     }
     values.push(&text[start..]);
-    values.into_iter().map(|text| Some(KeyValue::read(text.trim())).filter(|value| !value.text.is_empty())).collect()
+    values
+        .into_iter()
+        .map(|text| Some(KeyValue::read(text.trim())).filter(|value| !value.text.is_empty()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -88,7 +110,10 @@ mod tests {
             ("1 , all", &["1", "all"]),
             (r#""a,b",c"#, &["a,b", "c"]),
             ("[[1, 2]],[[2, 1]]", &["[[1, 2]]", "[[2, 1]]"]),
-            ("{ broker = 1, down = \"4s\" }", &["{ broker = 1, down = \"4s\" }"]),
+            (
+                "{ broker = 1, down = \"4s\" }",
+                &["{ broker = 1, down = \"4s\" }"],
+            ),
         ];
         for (text, expected) in rows {
             assert_eq!(texts(text).unwrap(), expected, "{text}");
@@ -100,9 +125,20 @@ mod tests {
 
     #[test]
     fn values_are_toml_or_the_text_itself() {
-        let rows = [("5", "5"), ("true", "true"), ("\"5\"", "\"5\""), ("10s", "\"10s\""), ("4.0.2", "\"4.0.2\""), ("all", "\"all\"")];
+        let rows = [
+            ("5", "5"),
+            ("true", "true"),
+            ("\"5\"", "\"5\""),
+            ("10s", "\"10s\""),
+            ("4.0.2", "\"4.0.2\""),
+            ("all", "\"all\""),
+        ];
         for (text, expected) in rows {
-            assert_eq!(KeyValue::read(text).plain().to_string().trim(), expected, "{text}");
+            assert_eq!(
+                KeyValue::read(text).plain().to_string().trim(),
+                expected,
+                "{text}"
+            );
         }
     }
 
@@ -116,7 +152,11 @@ mod tests {
             ("500", "linger.ms", "500"),
         ];
         for (text, name, expected) in rows {
-            assert_eq!(KeyValue::read(text).property(name).to_string().trim(), expected, "{text} for {name}");
+            assert_eq!(
+                KeyValue::read(text).property(name).to_string().trim(),
+                expected,
+                "{text} for {name}"
+            );
         }
     }
 }

@@ -12,7 +12,14 @@ struct Endpoint(String, u16);
 impl Endpoint {
     fn of(address: &HostPort) -> Self {
         let host = address.host.trim_end_matches('.').to_ascii_lowercase();
-        Self(if host == "localhost" { "127.0.0.1".to_owned() } else { host }, address.port)
+        Self(
+            if host == "localhost" {
+                "127.0.0.1".to_owned()
+            } else {
+                host
+            },
+            address.port,
+        )
     }
 }
 
@@ -20,7 +27,8 @@ impl Endpoint {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Advertised {
     listed: BTreeMap<Endpoint, BTreeSet<BrokerId>>,
-    /// Those that one response lists together. Different responses may be from before and after an address changed hands.
+    /// Those that one response lists together. Different responses may be from before and after an
+    /// address changed hands.
     shared: BTreeMap<Endpoint, BTreeSet<BrokerId>>,
 }
 
@@ -30,11 +38,17 @@ impl Advertised {
         for (_, view) in observation.views() {
             let mut listed: BTreeMap<Endpoint, BTreeSet<BrokerId>> = BTreeMap::new();
             for broker in &view.brokers {
-                listed.entry(Endpoint::of(&broker.listener)).or_default().insert(broker.id);
+                listed
+                    .entry(Endpoint::of(&broker.listener))
+                    .or_default()
+                    .insert(broker.id);
             }
             for (endpoint, ids) in listed {
                 if ids.len() > 1 {
-                    this.shared.entry(endpoint.clone()).or_default().extend(&ids);
+                    this.shared
+                        .entry(endpoint.clone())
+                        .or_default()
+                        .extend(&ids);
                 }
                 this.listed.entry(endpoint).or_default().extend(ids);
             }
@@ -43,11 +57,20 @@ impl Advertised {
     }
 
     pub(super) fn listed_at(&self, address: &HostPort) -> impl Iterator<Item = BrokerId> {
-        self.listed.get(&Endpoint::of(address)).into_iter().flatten().copied()
+        self.listed
+            .get(&Endpoint::of(address))
+            .into_iter()
+            .flatten()
+            .copied()
     }
 
     /// Empty unless several brokers advertise this address at the same time.
     pub(super) fn sharing(&self, address: &HostPort) -> Vec<BrokerId> {
-        self.shared.get(&Endpoint::of(address)).into_iter().flatten().copied().collect()
+        self.shared
+            .get(&Endpoint::of(address))
+            .into_iter()
+            .flatten()
+            .copied()
+            .collect()
     }
 }

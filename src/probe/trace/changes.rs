@@ -1,6 +1,7 @@
 //! The differences between two observations, for watch mode. Pure.
 //!
-//! Only state changes count, not values that always move (offsets, ages). A change that several brokers report is listed once.
+//! Only state changes count, not values that always move (offsets, ages). A change that several
+//! brokers report is listed once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +18,8 @@ use crate::ids::{BrokerId, HostPort, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 use crate::ordering::CollectTree;
 
-/// The maximum number of topic and partition changes listed individually. One broker failure can cause thousands.
+/// The maximum number of topic and partition changes listed individually. One broker failure can
+/// cause thousands.
 const LISTED_MAX: usize = 50;
 
 /// The subject of a change.
@@ -57,34 +59,59 @@ impl Change {
         if self.shown_by.is_empty() {
             return self.text.clone();
         }
-        let verb = if self.shown_by.len() == 1 { "reports" } else { "report" };
+        let verb = if self.shown_by.len() == 1 {
+            "reports"
+        } else {
+            "report"
+        };
         format!("{} {verb} {}", text::brokers(&self.shown_by), self.text)
     }
 }
 
 /// The changes from one observation to the next.
-pub(crate) fn changes(before: (&TraceRound, &Diagnosis), after: (&TraceRound, &Diagnosis)) -> Vec<Change> {
+pub(crate) fn changes(
+    before: (&TraceRound, &Diagnosis),
+    after: (&TraceRound, &Diagnosis),
+) -> Vec<Change> {
     let diagnosed_before = before.1;
     let diagnosed = after.1;
     let before = before.0;
     let after = after.0;
     let members_before = ClusterMembers::of(before);
     let members = ClusterMembers::of(after);
-    let of_all = |about, text| Change { about, shown_by: vec![], text };
+    let of_all = |about, text| Change {
+        about,
+        shown_by: vec![],
+        text,
+    };
     let mut found = Vec::new();
     if let (Some(was), Some(is)) = (before.zookeeper_row(), after.zookeeper_row()) {
         let was = was.controller_state();
         let is = is.controller_state();
         if was != is {
-            found.push(of_all(Subject::Quorum, format!("active controller {was} -> {is}")));
+            found.push(of_all(
+                Subject::Quorum,
+                format!("active controller {was} -> {is}"),
+            ));
         }
     }
     found.extend(quorum(before, after).map(|text| of_all(Subject::Quorum, text)));
-    found.extend(nodes(&members_before, &members, before, after).into_iter().map(|text| of_all(Subject::Node, text)));
+    found.extend(
+        nodes(&members_before, &members, before, after)
+            .into_iter()
+            .map(|text| of_all(Subject::Node, text)),
+    );
     found.extend(metadata_changes(before, after, &members));
-    found.extend(availability_changes(before, after).into_iter().map(|text| of_all(Subject::Served, text)));
+    found.extend(
+        availability_changes(before, after)
+            .into_iter()
+            .map(|text| of_all(Subject::Served, text)),
+    );
     if !diagnosed.is_same(diagnosed_before) {
-        found.push(of_all(Subject::Diagnosis, format!("now: {}", diagnosed.sentence)));
+        found.push(of_all(
+            Subject::Diagnosis,
+            format!("now: {}", diagnosed.sentence),
+        ));
     }
     found
 }
@@ -94,10 +121,21 @@ fn arrow(what: &str, before: &str, after: &str) -> Option<String> {
 }
 
 fn quorum(before: &TraceRound, after: &TraceRound) -> Option<String> {
-    let active = |observation: &TraceRound| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
-    let epoch =
-        |observation: &TraceRound| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
-    let parts = [arrow("active controller", &active(before), &active(after)), arrow("epoch", &epoch(before), &epoch(after))];
+    let active = |observation: &TraceRound| {
+        observation
+            .quorum()
+            .map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string())
+    };
+    let epoch = |observation: &TraceRound| {
+        observation.quorum().map_or_else(
+            || "unknown".to_owned(),
+            |quorum| quorum.leader_epoch.0.to_string(),
+        )
+    };
+    let parts = [
+        arrow("active controller", &active(before), &active(after)),
+        arrow("epoch", &epoch(before), &epoch(after)),
+    ];
     joined(&parts)
 }
 
@@ -107,8 +145,14 @@ fn joined(parts: &[Option<String>]) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &TraceRound, after: &TraceRound) -> Vec<String> {
-    let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
+fn nodes(
+    members_before: &ClusterMembers<'_>,
+    members: &ClusterMembers<'_>,
+    before: &TraceRound,
+    after: &TraceRound,
+) -> Vec<String> {
+    let yes_no =
+        |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
     let responds = |node: &TracedNode<'_>| match node.responses.map(|responses| &responses.view) {
         Some(Ok(_)) => "yes".to_owned(),
         Some(Err(failure)) => failure.summary(),
@@ -116,7 +160,11 @@ fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, befo
     };
     let difference = |node: &TracedNode<'_>| {
         let was = members_before.node(node.id)?;
-        let follows = [was.fetch_state(before.quorum().is_some()), node.fetch_state(after.quorum().is_some())].map(fetch_state_text);
+        let follows = [
+            was.fetch_state(before.quorum().is_some()),
+            node.fetch_state(after.quorum().is_some()),
+        ]
+        .map(fetch_state_text);
         let parts = [
             arrow("responds", &responds(was), &responds(node)),
             arrow("fenced", yes_no(was.is_fenced), yes_no(node.is_fenced)),
@@ -137,36 +185,70 @@ fn fetch_state_text(state: Option<FetchState>) -> &'static str {
 }
 
 /// Changes in the brokers' metadata, grouped by the brokers that report the same change.
-fn metadata_changes(before: &TraceRound, after: &TraceRound, members: &ClusterMembers<'_>) -> Vec<Change> {
+fn metadata_changes(
+    before: &TraceRound,
+    after: &TraceRound,
+    members: &ClusterMembers<'_>,
+) -> Vec<Change> {
     let views_before: BTreeMap<&HostPort, &View> = before.views().collect_tree();
     let mut by_text: BTreeMap<(Subject, String), BTreeSet<Responder>> = BTreeMap::new();
     for (address, view) in after.views() {
-        let Some(was) = views_before.get(address) else { continue };
+        let Some(was) = views_before.get(address) else {
+            continue;
+        };
         for difference in view_changes(was, view) {
-            by_text.entry(difference).or_default().insert(members.responder(address));
+            by_text
+                .entry(difference)
+                .or_default()
+                .insert(members.responder(address));
         }
     }
     let omitted = by_text.len().saturating_sub(LISTED_MAX);
-    let change = |((about, text), responders): (_, BTreeSet<Responder>)| Change { about, shown_by: responders.into_iter().collect(), text };
+    let change = |((about, text), responders): (_, BTreeSet<Responder>)| Change {
+        about,
+        shown_by: responders.into_iter().collect(),
+        text,
+    };
     let mut found: Vec<Change> = by_text.into_iter().take(LISTED_MAX).map(change).collect();
     if omitted > 0 {
         let text = format!("and {}", counted(omitted, "similar change"));
-        found.push(Change { about: Subject::Partition, shown_by: vec![], text });
+        found.push(Change {
+            about: Subject::Partition,
+            shown_by: vec![],
+            text,
+        });
     }
     found
 }
 
 fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
-    let listed = |view: &View| text::ids(&view.brokers.iter().map(|broker| broker.id).collect::<Vec<BrokerId>>());
-    let lists = arrow("brokers", &listed(before), &listed(after)).map(|text| (Subject::Brokers, text));
+    let listed = |view: &View| {
+        text::ids(
+            &view
+                .brokers
+                .iter()
+                .map(|broker| broker.id)
+                .collect::<Vec<BrokerId>>(),
+        )
+    };
+    let lists =
+        arrow("brokers", &listed(before), &listed(after)).map(|text| (Subject::Brokers, text));
     let mut found: Vec<(Subject, String)> = lists.into_iter().collect();
-    let is_unchanged =
-        before.topics.len() == after.topics.len() && before.topics.iter().zip(&after.topics).all(|(was, is)| Arc::ptr_eq(was, is));
+    let is_unchanged = before.topics.len() == after.topics.len()
+        && before
+            .topics
+            .iter()
+            .zip(&after.topics)
+            .all(|(was, is)| Arc::ptr_eq(was, is));
     if is_unchanged {
         return found;
     }
     let known = |view: &'_ View| -> BTreeMap<_, _> {
-        view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name.clone(), Arc::clone(topic))).collect_tree()
+        view.topics
+            .iter()
+            .filter(|topic| topic.error.is_none())
+            .map(|topic| (topic.name.clone(), Arc::clone(topic)))
+            .collect_tree()
     };
     let was = known(before);
     let is = known(after);
@@ -174,7 +256,13 @@ fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
     found.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
     for (name, topic) in &is {
         match was.get(name) {
-            None => found.push((Subject::Topic, format!("{name}: created with {}", counted(topic.partitions.len(), "partition")))),
+            None => found.push((
+                Subject::Topic,
+                format!(
+                    "{name}: created with {}",
+                    counted(topic.partitions.len(), "partition")
+                ),
+            )),
             Some(old) if old == topic => {}
             Some(old) => found.extend(topic_changes(old, topic)),
         }
@@ -183,27 +271,63 @@ fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
 }
 
 fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)> {
-    let id = |topic: &TopicView| topic.id.map_or_else(|| "none".to_owned(), |id| id.0.to_string());
+    let id = |topic: &TopicView| {
+        topic
+            .id
+            .map_or_else(|| "none".to_owned(), |id| id.0.to_string())
+    };
     let count = |topic: &TopicView| topic.partitions.len().to_string();
-    let parts = [arrow("id", &id(before), &id(after)), arrow("partitions", &count(before), &count(after))];
+    let parts = [
+        arrow("id", &id(before), &id(after)),
+        arrow("partitions", &count(before), &count(after)),
+    ];
     let whole = joined(&parts).map(|text| (Subject::Topic, format!("{}: {text}", after.name)));
     let of_partition = |is: &PartitionView| {
-        let was = before.partitions.iter().find(|was| was.partition == is.partition)?;
-        let version = |view| PartitionVersion { responders: [].into(), topic_id: None, view: Some(view) };
-        let text = arrow("", &text::version(&version(was), &version(is)), &text::version(&version(is), &version(was)))?;
-        Some((Subject::Partition, format!("{}/{}:{text}", after.name, is.partition)))
+        let was = before
+            .partitions
+            .iter()
+            .find(|was| was.partition == is.partition)?;
+        let version = |view| PartitionVersion {
+            responders: [].into(),
+            topic_id: None,
+            view: Some(view),
+        };
+        let text = arrow(
+            "",
+            &text::version(&version(was), &version(is)),
+            &text::version(&version(is), &version(was)),
+        )?;
+        Some((
+            Subject::Partition,
+            format!("{}/{}:{text}", after.name, is.partition),
+        ))
     };
-    whole.into_iter().chain(after.partitions.iter().filter_map(of_partition)).collect()
+    whole
+        .into_iter()
+        .chain(after.partitions.iter().filter_map(of_partition))
+        .collect()
 }
 
 /// Partitions that their leaders have started to reject, or serve again.
 fn availability_changes(before: &TraceRound, after: &TraceRound) -> Vec<String> {
     let was = rejected(before);
     let is = rejected(after);
-    let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
-    let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
-    let is_served = |partition| after.served.values().flatten().any(|served| served.get(partition).is_some_and(Result::is_ok));
-    let again = was.keys().filter(|partition| !is.contains_key(*partition) && is_served(*partition));
+    let newly = is
+        .iter()
+        .filter(|(partition, error)| was.get(*partition) != Some(*error));
+    let mut found: Vec<String> = newly
+        .map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}"))
+        .collect();
+    let is_served = |partition| {
+        after
+            .served
+            .values()
+            .flatten()
+            .any(|served| served.get(partition).is_some_and(Result::is_ok))
+    };
+    let again = was
+        .keys()
+        .filter(|partition| !is.contains_key(*partition) && is_served(*partition));
     found.extend(again.map(|partition| format!("{partition}: available again")));
     let omitted = found.len().saturating_sub(LISTED_MAX);
     found.truncate(LISTED_MAX);
@@ -216,7 +340,10 @@ fn availability_changes(before: &TraceRound, after: &TraceRound) -> Vec<String> 
 fn rejected(observation: &TraceRound) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
     let mut rejected = BTreeMap::new();
     for (leader, served) in &observation.served {
-        let codes = served.iter().flatten().filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));
+        let codes = served
+            .iter()
+            .flatten()
+            .filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));
         rejected.extend(codes);
     }
     rejected

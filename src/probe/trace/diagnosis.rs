@@ -41,13 +41,15 @@ pub(crate) enum Cause {
     UnknownPartition,
     /// Clients are directed to a broker that neither responds nor fetches the metadata log.
     Undetected,
-    /// A live broker cannot be reached at its advertised address, which does not respond to this host or is also another broker's.
+    /// A live broker cannot be reached at its advertised address, which does not respond to this
+    /// host or is also another broker's.
     OutOfReachFromHere,
     /// A broker responds, but no longer fetches the metadata log.
     NotFetching,
     /// A broker fetches the metadata log, but has lagged for a long time.
     Lagging,
-    /// A broker cannot forward requests to an active controller, and other brokers can or their state is unknown.
+    /// A broker cannot forward requests to an active controller, and other brokers can or their
+    /// state is unknown.
     ControllerOutOfReach,
     /// A partition has no leader.
     NoLeader(NoLeader),
@@ -85,14 +87,24 @@ impl Cause {
     /// The layer that is stuck. `None` if the cluster has done all that it can.
     pub(crate) fn layer(self) -> Option<Layer> {
         match self {
-            Self::NoResponse | Self::TwoClusters | Self::OutOfReachFromHere | Self::BootstrapSilent | Self::ListenerNotFound => {
-                Some(Layer::Route)
+            Self::NoResponse
+            | Self::TwoClusters
+            | Self::OutOfReachFromHere
+            | Self::BootstrapSilent
+            | Self::ListenerNotFound => Some(Layer::Route),
+            Self::NoActiveController | Self::NoMajority | Self::NoLeader(_) => {
+                Some(Layer::Committed)
             }
-            Self::NoActiveController | Self::NoMajority | Self::NoLeader(_) => Some(Layer::Committed),
             Self::Undetected | Self::ControllerOutOfReach | Self::Fenced => Some(Layer::Detected),
             Self::NotFetching | Self::Lagging | Self::VoterDown => Some(Layer::Fetched),
-            Self::BrokersBehind | Self::BrokersDisagree | Self::FencedEpoch => Some(Layer::BrokerCache),
-            Self::NotLeader | Self::UnknownEpoch | Self::NotYetServed | Self::StorageError | Self::Unserved(_) => Some(Layer::Servable),
+            Self::BrokersBehind | Self::BrokersDisagree | Self::FencedEpoch => {
+                Some(Layer::BrokerCache)
+            }
+            Self::NotLeader
+            | Self::UnknownEpoch
+            | Self::NotYetServed
+            | Self::StorageError
+            | Self::Unserved(_) => Some(Layer::Servable),
             Self::OutOfSync => Some(Layer::Delivery),
             Self::UnknownTopic | Self::UnknownPartition | Self::Down => None,
         }
@@ -134,7 +146,8 @@ impl Cause {
         }
     }
 
-    /// Whether a change in progress can cause this, so that another round may give a different result.
+    /// Whether a change in progress can cause this, so that another round may give a different
+    /// result.
     pub(crate) fn may_pass(self) -> bool {
         matches!(
             self,
@@ -175,10 +188,18 @@ pub(crate) struct Finding {
 impl Finding {
     /// A finding that concerns no particular node or partition.
     pub(super) fn new(cause: Cause, sentence: String, next: &str) -> Self {
-        Self { cause, nodes: Vec::new(), partitions: Vec::new(), partition_count: 0, sentence, next: next.to_owned() }
+        Self {
+            cause,
+            nodes: Vec::new(),
+            partitions: Vec::new(),
+            partition_count: 0,
+            sentence,
+            next: next.to_owned(),
+        }
     }
 
-    /// Whether both have the same cause, nodes and partitions. The text is ignored, because it can contain durations.
+    /// Whether both have the same cause, nodes and partitions. The text is ignored, because it can
+    /// contain durations.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         let key = |finding: &Self| (finding.cause, finding.partition_count);
         key(self) == key(other) && self.nodes == other.nodes && self.partitions == other.partitions
@@ -229,6 +250,10 @@ impl Diagnosis {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.outcome == other.outcome
             && self.findings.len() == other.findings.len()
-            && self.findings.iter().zip(&other.findings).all(|(one, two)| one.is_same(two))
+            && self
+                .findings
+                .iter()
+                .zip(&other.findings)
+                .all(|(one, two)| one.is_same(two))
     }
 }

@@ -1,4 +1,5 @@
-//! Reads the KRaft metadata log directly from a controller listener, which shows layers 0 and 1 independently of the brokers.
+//! Reads the KRaft metadata log directly from a controller listener, which shows layers 0 and 1
+//! independently of the brokers.
 //!
 //! The log is read once, and a tail keeps the image current between the rounds of a watch.
 
@@ -37,12 +38,17 @@ struct LogState {
 impl LogState {
     fn current(&self) -> Option<ControllerLog> {
         let log = self.log.as_ref().filter(|_| self.lost.is_none())?;
-        Some(ControllerLog { pending: self.pending.len(), ..log.clone() })
+        Some(ControllerLog {
+            pending: self.pending.len(),
+            ..log.clone()
+        })
     }
 
     fn commit(&mut self, high_watermark: i64) {
         let Some(log) = &mut self.log else { return };
-        let committed = self.pending.partition_point(|(offset, _)| *offset < high_watermark);
+        let committed = self
+            .pending
+            .partition_point(|(offset, _)| *offset < high_watermark);
         for (_, record) in self.pending.drain(..committed) {
             // A record that cannot be applied is ignored, as it is on a broker.
             let _ = Arc::make_mut(&mut log.image).replay(&record);
@@ -60,8 +66,20 @@ impl LogState {
 impl MetadataLogReader {
     pub(super) fn start(controllers: Vec<HostPort>, security: &Security, clock: Clock) -> Self {
         let (sender, state) = watch::channel(LogState::default());
-        let config = TailConfig { controllers, client: security.named(CLIENT_ID), reports_history: false };
-        Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(ImageUpdater(sender))), state }
+        let config = TailConfig {
+            controllers,
+            client: security.named(CLIENT_ID),
+            reports_history: false,
+        };
+        Self {
+            _tail: Tail::start(
+                config,
+                clock,
+                Traffic::default(),
+                Arc::new(ImageUpdater(sender)),
+            ),
+            state,
+        }
     }
 
     /// The current log. Waits for the initial read, at most until `until`.
@@ -69,16 +87,28 @@ impl MetadataLogReader {
         let mut state = self.state.clone();
         let began = clock.now();
         // The channel cannot close, because the tail runs until it is dropped.
-        let _ = timeout_at(clock.instant_of(until), state.wait_for(|state| state.current().is_some())).await;
+        let _ = timeout_at(
+            clock.instant_of(until),
+            state.wait_for(|state| state.current().is_some()),
+        )
+        .await;
         let state = state.borrow();
-        state.current().ok_or_else(|| not_read(&state, until.since(began)))
+        state
+            .current()
+            .ok_or_else(|| not_read(&state, until.since(began)))
     }
 }
 
 fn not_read(state: &LogState, waited: Duration) -> ProbeFailure {
     match &state.lost {
-        Some(why) => ProbeFailure { why: FailureKind::Unreachable, detail: why.clone() },
-        None => ProbeFailure { why: FailureKind::Silent, detail: format!("not fully read within {:.1} s", waited.as_secs_f64()) },
+        Some(why) => ProbeFailure {
+            why: FailureKind::Unreachable,
+            detail: why.clone(),
+        },
+        None => ProbeFailure {
+            why: FailureKind::Silent,
+            detail: format!("not fully read within {:.1} s", waited.as_secs_f64()),
+        },
     }
 }
 
@@ -88,28 +118,60 @@ struct ImageUpdater(watch::Sender<LogState>);
 impl TailObserver for ImageUpdater {
     fn event(&self, _at: Moment, event: &TailEvent<'_>) {
         match event {
-            // This image includes uncommitted records. The committed state kept here is still valid.
-            TailEvent::Image { why: ImageReason::Truncated, .. } => {}
-            TailEvent::Image { image, offset, controller, .. } => self.0.send_modify(|state| {
-                let log = ControllerLog { image: Arc::new((*image).clone()), offset: *offset, controller: *controller, pending: 0 };
-                *state = LogState { log: Some(log), ..LogState::default() };
+            // This image includes uncommitted records. The committed state kept here is still
+            // valid.
+            TailEvent::Image {
+                why: ImageReason::Truncated,
+                ..
+            } => {}
+            TailEvent::Image {
+                image,
+                offset,
+                controller,
+                ..
+            } => self.0.send_modify(|state| {
+                let log = ControllerLog {
+                    image: Arc::new((*image).clone()),
+                    offset: *offset,
+                    controller: *controller,
+                    pending: 0,
+                };
+                *state = LogState {
+                    log: Some(log),
+                    ..LogState::default()
+                };
             }),
             TailEvent::Record(record) => {
                 if let LogEntry::Metadata(metadata) = &record.entry
                     && *metadata != MetadataRecord::NoOp
                 {
-                    self.0.send_modify(|state| state.pending.push_back((record.offset, metadata.clone())));
+                    self.0.send_modify(|state| {
+                        state.pending.push_back((record.offset, metadata.clone()))
+                    });
                 }
             }
-            TailEvent::Committed { high_watermark, .. } => self.0.send_modify(|state| state.commit(*high_watermark)),
-            TailEvent::Truncated { to_offset, .. } => self.0.send_modify(|state| state.truncate(*to_offset)),
-            TailEvent::Followed { controller: Some(controller), .. } => self.0.send_modify(|state| {
+            TailEvent::Committed { high_watermark, .. } => {
+                self.0.send_modify(|state| state.commit(*high_watermark))
+            }
+            TailEvent::Truncated { to_offset, .. } => {
+                self.0.send_modify(|state| state.truncate(*to_offset))
+            }
+            TailEvent::Followed {
+                controller: Some(controller),
+                ..
+            } => self.0.send_modify(|state| {
                 state.lost = None;
                 if let Some(log) = &mut state.log {
                     log.controller = *controller;
                 }
             }),
-            TailEvent::Followed { controller: None, detail, .. } => self.0.send_modify(|state| state.lost = Some((*detail).to_owned())),
+            TailEvent::Followed {
+                controller: None,
+                detail,
+                ..
+            } => self
+                .0
+                .send_modify(|state| state.lost = Some((*detail).to_owned())),
         }
     }
 }
@@ -123,16 +185,31 @@ mod tests {
 
     fn record(offset: i64, record: MetadataRecord) -> TailRecord {
         let entry = LogEntry::Metadata(record);
-        TailRecord { offset, controller_epoch: LeaderEpoch(1), timestamp_ms: 0, entry, change: Change::Nothing }
+        TailRecord {
+            offset,
+            controller_epoch: LeaderEpoch(1),
+            timestamp_ms: 0,
+            entry,
+            change: Change::Nothing,
+        }
     }
 
     fn topic(offset: i64, name: &str) -> TailRecord {
         let id = TopicId(uuid::Uuid::from_u128(u128::try_from(offset).unwrap()));
-        record(offset, MetadataRecord::Topic { name: name.into(), id })
+        record(
+            offset,
+            MetadataRecord::Topic {
+                name: name.into(),
+                id,
+            },
+        )
     }
 
     fn committed(high_watermark: i64) -> TailEvent<'static> {
-        TailEvent::Committed { high_watermark, not_before: None }
+        TailEvent::Committed {
+            high_watermark,
+            not_before: None,
+        }
     }
 
     /// A log that has been read to offset 7 and has no topics.
@@ -140,12 +217,26 @@ mod tests {
         let (sender, state) = watch::channel(LogState::default());
         let updater = ImageUpdater(sender);
         let at = Clock::real().now();
-        updater.event(at, &TailEvent::Image { image: &Image::default(), offset: 7, controller: BrokerId(3), why: ImageReason::First });
+        updater.event(
+            at,
+            &TailEvent::Image {
+                image: &Image::default(),
+                offset: 7,
+                controller: BrokerId(3),
+                why: ImageReason::First,
+            },
+        );
         (updater, state, at)
     }
 
     fn names(state: &watch::Receiver<LogState>) -> Vec<String> {
-        state.borrow().log.iter().flat_map(|log| log.image.topics().values()).map(|topic| topic.name.to_string()).collect()
+        state
+            .borrow()
+            .log
+            .iter()
+            .flat_map(|log| log.image.topics().values())
+            .map(|topic| topic.name.to_string())
+            .collect()
     }
 
     #[test]
@@ -155,15 +246,38 @@ mod tests {
         let first = current().unwrap();
         updater.event(at, &TailEvent::Record(&record(8, MetadataRecord::NoOp)));
         updater.event(at, &committed(9));
-        assert!(Arc::ptr_eq(&first.image, &current().unwrap().image), "nothing changed");
+        assert!(
+            Arc::ptr_eq(&first.image, &current().unwrap().image),
+            "nothing changed"
+        );
         updater.event(at, &TailEvent::Record(&topic(9, "orders")));
         updater.event(at, &committed(10));
         let now = current().unwrap();
-        assert_eq!((now.offset, now.controller, names(&state)), (9, BrokerId(3), vec!["orders".to_owned()]));
-        assert!(first.image.topics().is_empty(), "an earlier snapshot does not change");
-        updater.event(at, &TailEvent::Followed { controller: None, epoch: None, detail: "no leader" });
+        assert_eq!(
+            (now.offset, now.controller, names(&state)),
+            (9, BrokerId(3), vec!["orders".to_owned()])
+        );
+        assert!(
+            first.image.topics().is_empty(),
+            "an earlier snapshot does not change"
+        );
+        updater.event(
+            at,
+            &TailEvent::Followed {
+                controller: None,
+                epoch: None,
+                detail: "no leader",
+            },
+        );
         assert_eq!(current(), None);
-        updater.event(at, &TailEvent::Followed { controller: Some(BrokerId(1)), epoch: None, detail: "" });
+        updater.event(
+            at,
+            &TailEvent::Followed {
+                controller: Some(BrokerId(1)),
+                epoch: None,
+                detail: "",
+            },
+        );
         assert_eq!(current().unwrap().controller, BrokerId(1));
     }
 
@@ -178,14 +292,37 @@ mod tests {
         updater.event(at, &committed(9));
         assert_eq!((names(&state), pending()), (vec!["orders".to_owned()], 1));
         // A new active controller does not have the second record.
-        updater.event(at, &TailEvent::Truncated { to_offset: 9, records: 1 });
+        updater.event(
+            at,
+            &TailEvent::Truncated {
+                to_offset: 9,
+                records: 1,
+            },
+        );
         let uncommitted = Image::default();
-        updater.event(at, &TailEvent::Image { image: &uncommitted, offset: 8, controller: BrokerId(1), why: ImageReason::Truncated });
+        updater.event(
+            at,
+            &TailEvent::Image {
+                image: &uncommitted,
+                offset: 8,
+                controller: BrokerId(1),
+                why: ImageReason::Truncated,
+            },
+        );
         updater.event(at, &TailEvent::Record(&topic(9, "returns")));
         updater.event(at, &committed(10));
-        assert_eq!((names(&state), pending()), (vec!["orders".to_owned(), "returns".to_owned()], 0));
+        assert_eq!(
+            (names(&state), pending()),
+            (vec!["orders".to_owned(), "returns".to_owned()], 0)
+        );
         // Committed records are truncated too, so there is no result until the log has been reread.
-        updater.event(at, &TailEvent::Truncated { to_offset: 5, records: 5 });
+        updater.event(
+            at,
+            &TailEvent::Truncated {
+                to_offset: 5,
+                records: 5,
+            },
+        );
         assert_eq!(state.borrow().current(), None);
     }
 
@@ -194,10 +331,16 @@ mod tests {
         let clock = Clock::real();
         crate::clock::loopback::pace_time();
         let (_socket, closed) = crate::clock::loopback::closed_port();
-        let reader = MetadataLogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
+        let reader =
+            MetadataLogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
         let began = clock.now();
-        let result = reader.current(&clock, began + Duration::from_millis(200)).await;
-        assert!(result.unwrap_err().detail.contains(&closed.to_string()), "the queried addresses");
+        let result = reader
+            .current(&clock, began + Duration::from_millis(200))
+            .await;
+        assert!(
+            result.unwrap_err().detail.contains(&closed.to_string()),
+            "the queried addresses"
+        );
         assert_eq!(clock.now().since(began), Duration::from_millis(200));
     }
 }

@@ -1,5 +1,5 @@
-//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, an `TraceRound` holds the responses, and
-//! [`diagnose`] interprets it.
+//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, an
+//! `TraceRound` holds the responses, and [`diagnose`] interprets it.
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
 

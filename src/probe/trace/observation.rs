@@ -1,5 +1,5 @@
-//! An observation: the uninterpreted results of one round of requests to a cluster. Each request has a response or the reason for its
-//! failure.
+//! An observation: the uninterpreted results of one round of requests to a cluster. Each request
+//! has a response or the reason for its failure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use super::zookeeper::Znodes;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, QuorumView, RpcError, TopicView};
+use crate::kafka::admin::{
+    AdminError, BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, QuorumView, RpcError,
+    TopicView,
+};
 use crate::kafka::raft::image::{Image, Partition};
 
 /// A response, or the reason that there is none.
@@ -67,7 +70,8 @@ pub(crate) struct ControllerLog {
     pub(crate) offset: i64,
     /// The active controller that it was read from.
     pub(crate) controller: BrokerId,
-    /// The number of later records not yet known to be committed. Brokers may already have applied them.
+    /// The number of later records not yet known to be committed. Brokers may already have applied
+    /// them.
     pub(crate) pending: usize,
 }
 
@@ -91,7 +95,8 @@ pub(crate) struct View {
     pub(crate) cluster_id: Option<String>,
     /// The brokers that it lists to clients, sorted by ID.
     pub(crate) brokers: Vec<BrokerView>,
-    /// The known or requested topics, sorted by name. Equal ones are shared between brokers and rounds.
+    /// The known or requested topics, sorted by name. Equal ones are shared between brokers and
+    /// rounds.
     pub(crate) topics: Vec<Arc<TopicView>>,
 }
 
@@ -134,15 +139,22 @@ const DENIAL_CODES: [i16; 4] = [29, 30, 31, 58];
 impl ProbeFailure {
     /// A request that was skipped, with the reason.
     pub(crate) fn not_asked(detail: &str) -> Self {
-        Self { why: FailureKind::NotAsked, detail: detail.to_owned() }
+        Self {
+            why: FailureKind::NotAsked,
+            detail: detail.to_owned(),
+        }
     }
 
     /// A request that timed out.
     pub(crate) fn silent(within: Duration) -> Self {
-        Self { why: FailureKind::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
+        Self {
+            why: FailureKind::Silent,
+            detail: format!("no response within {:.1} s", within.as_secs_f64()),
+        }
     }
 
-    /// The reason as a short phrase for messages. The values of [`Self::word`] appear in JSON and cannot be reworded.
+    /// The reason as a short phrase for messages. The values of [`Self::word`] appear in JSON and
+    /// cannot be reworded.
     pub(super) fn summary(&self) -> String {
         match self.why {
             FailureKind::NotAsked => "not queried".to_owned(),
@@ -180,27 +192,44 @@ impl From<AdminError> for ProbeFailure {
             AdminError::Rpc(RpcError::Handshake { .. }) => FailureKind::Insecure,
             AdminError::Rpc(RpcError::TimedOut { .. }) => FailureKind::Silent,
             AdminError::Rpc(RpcError::Closed { .. }) => FailureKind::Closed,
-            AdminError::Rpc(RpcError::Unsupported { .. } | RpcError::Unsendable { .. }) => FailureKind::Unsupported,
-            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } if DENIAL_CODES.contains(&code.0) => {
+            AdminError::Rpc(RpcError::Unsupported { .. } | RpcError::Unsendable { .. }) => {
+                FailureKind::Unsupported
+            }
+            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. }
+                if DENIAL_CODES.contains(&code.0) =>
+            {
                 FailureKind::Denied
             }
-            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } => FailureKind::Refused(*code),
+            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } => {
+                FailureKind::Refused(*code)
+            }
             _ => FailureKind::Malformed,
         };
-        Self { why, detail: error.to_string() }
+        Self {
+            why,
+            detail: error.to_string(),
+        }
     }
 }
 
 impl TraceRound {
     /// The successful Metadata responses, with their addresses.
     pub(crate) fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
-        self.responses.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
+        self.responses
+            .iter()
+            .filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
     }
 
     /// The most recent DescribeQuorum response from any source.
     pub(crate) fn quorum(&self) -> Option<&QuorumView> {
-        let results = self.responses.iter().map(|responses| &responses.quorum).chain(self.controllers.iter().map(|(_, results)| results));
-        results.filter_map(|result| result.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
+        let results = self
+            .responses
+            .iter()
+            .map(|responses| &responses.quorum)
+            .chain(self.controllers.iter().map(|(_, results)| results));
+        results
+            .filter_map(|result| result.as_ref().ok())
+            .max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
     }
 
     /// A partition's state in the metadata log. `None` if it is absent, or the log was not read.
@@ -209,29 +238,53 @@ impl TraceRound {
     }
 
     /// A partition's state in the metadata log before any broker was queried.
-    pub(crate) fn logged_before(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+    pub(crate) fn logged_before(
+        &self,
+        partition: &TopicPartition,
+    ) -> Option<(TopicId, &Partition)> {
         logged_in(self.log_before.as_ref()?, partition)
     }
 
-    /// A partition's state in the log, if it did not change while brokers were queried. Only then is a broker that differs behind.
-    pub(crate) fn logged_throughout(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+    /// A partition's state in the log, if it did not change while brokers were queried. Only then
+    /// is a broker that differs behind.
+    pub(crate) fn logged_throughout(
+        &self,
+        partition: &TopicPartition,
+    ) -> Option<(TopicId, &Partition)> {
         // A broker that has applied a pending record is ahead, not behind.
         self.log.as_ref().ok().filter(|log| log.pending == 0)?;
         let logged = self.logged(partition)?;
         (self.logged_before(partition) == Some(logged)).then_some(logged)
     }
 
-    /// A partition's eligible leader replicas, from a broker or else from the metadata log. `None` if unknown.
+    /// A partition's eligible leader replicas, from a broker or else from the metadata log. `None`
+    /// if unknown.
     pub(crate) fn eligible(&self, partition: &TopicPartition) -> Option<EligibleReplicas> {
-        let reported = self.eligible.as_ref().ok().and_then(|eligible| eligible.get(partition).cloned());
-        let logged =
-            |(_, logged): (TopicId, &Partition)| EligibleReplicas { elr: logged.elr.clone(), last_known: logged.last_known_elr.clone() };
+        let reported = self
+            .eligible
+            .as_ref()
+            .ok()
+            .and_then(|eligible| eligible.get(partition).cloned());
+        let logged = |(_, logged): (TopicId, &Partition)| EligibleReplicas {
+            elr: logged.elr.clone(),
+            last_known: logged.last_known_elr.clone(),
+        };
         reported.or_else(|| self.logged(partition).map(logged))
     }
 
-    /// A leader's ListOffsets result for a partition. `None` if it was not queried, or did not respond.
-    pub(crate) fn served(&self, leader: BrokerId, partition: &TopicPartition) -> Option<Result<i64, ErrorCode>> {
-        self.served.get(&leader)?.as_ref().ok()?.get(partition).copied()
+    /// A leader's ListOffsets result for a partition. `None` if it was not queried, or did not
+    /// respond.
+    pub(crate) fn served(
+        &self,
+        leader: BrokerId,
+        partition: &TopicPartition,
+    ) -> Option<Result<i64, ErrorCode>> {
+        self.served
+            .get(&leader)?
+            .as_ref()
+            .ok()?
+            .get(partition)
+            .copied()
     }
 }
 

@@ -1,4 +1,5 @@
-//! The individual requests of a trace, each with its own timeout. `round` and `tracer` choose their targets.
+//! The individual requests of a trace, each with its own timeout. `round` and `tracer` choose their
+//! targets.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -11,20 +12,30 @@ use tokio::time::timeout_at;
 use super::hidden;
 use super::log::MetadataLogReader;
 use super::membership::ClusterMembers;
-use super::observation::{ControllerLog, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound};
+use super::observation::{
+    ControllerLog, HighWatermarks, ProbeFailure, ProbeResult, Scope, TraceRound,
+};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, AdminError, ClusterDescription, ClusterView, EligibleReplicas, InEpoch, QuorumView, Security};
+use crate::kafka::admin::{
+    Admin, AdminError, ClusterDescription, ClusterView, EligibleReplicas, InEpoch, QuorumView,
+    Security,
+};
 use crate::kafka::raft::image::Image;
 use crate::probe::CLIENT_ID;
 
-/// The limit on concurrent requests. DescribeQuorum has a separate limit, because brokers may hold it back.
+/// The limit on concurrent requests. DescribeQuorum has a separate limit, because brokers may hold
+/// it back.
 const IN_FLIGHT_MAX: usize = 32;
 /// Longer than any round, so that only [`Deadlines`] end a request.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// An address's responses to Metadata and DescribeCluster, and to DescribeQuorum.
-pub(super) type ViewResponse = (HostPort, ProbeResult<ClusterView>, ProbeResult<ClusterDescription>);
+pub(super) type ViewResponse = (
+    HostPort,
+    ProbeResult<ClusterView>,
+    ProbeResult<ClusterDescription>,
+);
 pub(super) type QuorumResponse = (HostPort, ProbeResult<QuorumView>);
 
 #[derive(Debug)]
@@ -43,7 +54,8 @@ pub(super) struct Deadlines {
     pub(super) request: Duration,
     pub(super) views: Moment,
     pub(super) retry: Duration,
-    /// The timeout of DescribeQuorum through a broker, which holds the request while it knows no active controller.
+    /// The timeout of DescribeQuorum through a broker, which holds the request while it knows no
+    /// active controller.
     pub(super) forwarding: Duration,
     pub(super) quorum: Moment,
     /// The deadline of the round.
@@ -67,12 +79,25 @@ impl Deadlines {
 
 impl TraceClient {
     pub(super) fn new(scope: Scope, security: &Security, clock: Clock) -> Self {
-        let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock.clone()).with_call_timeout(CALL_TIMEOUT);
-        Self { admin, clock, scope, permits: Semaphore::new(IN_FLIGHT_MAX), quorum_permits: Semaphore::new(IN_FLIGHT_MAX) }
+        let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock.clone())
+            .with_call_timeout(CALL_TIMEOUT);
+        Self {
+            admin,
+            clock,
+            scope,
+            permits: Semaphore::new(IN_FLIGHT_MAX),
+            quorum_permits: Semaphore::new(IN_FLIGHT_MAX),
+        }
     }
 
-    /// Sends a request that a broker handles itself. `timeout` starts once a permit is free, and `until` is the overall deadline.
-    async fn send<T>(&self, timeout: Duration, until: Moment, request: impl Future<Output = Result<T, AdminError>>) -> ProbeResult<T> {
+    /// Sends a request that a broker handles itself. `timeout` starts once a permit is free, and
+    /// `until` is the overall deadline.
+    async fn send<T>(
+        &self,
+        timeout: Duration,
+        until: Moment,
+        request: impl Future<Output = Result<T, AdminError>>,
+    ) -> ProbeResult<T> {
         self.send_with(&self.permits, timeout, until, request).await
     }
 
@@ -84,7 +109,9 @@ impl TraceClient {
         request: impl Future<Output = Result<T, AdminError>>,
     ) -> ProbeResult<T> {
         let Ok(_permit) = timeout_at(self.clock.instant_of(until), permits.acquire()).await else {
-            return Err(ProbeFailure::not_asked("skipped because too many other requests were pending"));
+            return Err(ProbeFailure::not_asked(
+                "skipped because too many other requests were pending",
+            ));
         };
         let began = self.clock.now();
         let deadline = until.min(began + timeout);
@@ -95,33 +122,78 @@ impl TraceClient {
     }
 
     /// A broker's Metadata, including the topics that it is found to deny.
-    async fn metadata(&self, address: &HostPort, log: Option<&Image>) -> Result<ClusterView, AdminError> {
+    async fn metadata(
+        &self,
+        address: &HostPort,
+        log: Option<&Image>,
+    ) -> Result<ClusterView, AdminError> {
         let topics = self.scope.topic.as_ref().map(std::slice::from_ref);
         let mut view = self.admin.metadata_of(address, topics).await?;
-        let suspects = if topics.is_none() { hidden::suspects(&view, log) } else { Vec::new() };
+        let suspects = if topics.is_none() {
+            hidden::suspects(&view, log)
+        } else {
+            Vec::new()
+        };
         if !suspects.is_empty() {
-            let sample = self.admin.metadata_of(address, Some(&suspects[..suspects.len().min(hidden::SAMPLE_MAX)])).await?;
+            let sample = self
+                .admin
+                .metadata_of(
+                    address,
+                    Some(&suspects[..suspects.len().min(hidden::SAMPLE_MAX)]),
+                )
+                .await?;
             hidden::mark(&mut view, suspects, &sample);
         }
         Ok(view)
     }
 
     /// A broker's Metadata and, if that succeeds, its DescribeCluster.
-    pub(super) async fn view(&self, address: HostPort, log: Option<&Image>, deadlines: Deadlines) -> ViewResponse {
-        let view = self.send(deadlines.request, deadlines.views, self.metadata(&address, log)).await;
+    pub(super) async fn view(
+        &self,
+        address: HostPort,
+        log: Option<&Image>,
+        deadlines: Deadlines,
+    ) -> ViewResponse {
+        let view = self
+            .send(
+                deadlines.request,
+                deadlines.views,
+                self.metadata(&address, log),
+            )
+            .await;
         let cluster = match &view {
-            Ok(_) => self.send(deadlines.request, deadlines.views, self.admin.cluster_of(&address)).await,
+            Ok(_) => {
+                self.send(
+                    deadlines.request,
+                    deadlines.views,
+                    self.admin.cluster_of(&address),
+                )
+                .await
+            }
             Err(failure) => Err(failure.clone()),
         };
         (address, view, cluster)
     }
 
-    pub(super) async fn quorum(&self, address: HostPort, timeout: Duration, until: Moment) -> QuorumResponse {
-        let result = self.send_with(&self.quorum_permits, timeout, until, self.admin.quorum_of(&address)).await;
+    pub(super) async fn quorum(
+        &self,
+        address: HostPort,
+        timeout: Duration,
+        until: Moment,
+    ) -> QuorumResponse {
+        let result = self
+            .send_with(
+                &self.quorum_permits,
+                timeout,
+                until,
+                self.admin.quorum_of(&address),
+            )
+            .await;
         (address, result)
     }
 
-    /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are skipped.
+    /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are
+    /// skipped.
     pub(super) async fn served(
         &self,
         observation: &TraceRound,
@@ -133,13 +205,25 @@ impl TraceClient {
         let mut served = BTreeMap::new();
         for (leader, partitions) in by_leader {
             let node = members.node(leader);
-            match node.and_then(|node| node.responses).map(|responses| (&responses.address, &responses.view)) {
+            match node
+                .and_then(|node| node.responses)
+                .map(|responses| (&responses.address, &responses.view))
+            {
                 Some((address, Ok(_))) => in_flight.push(async move {
-                    let result = self.send(deadlines.request, deadlines.round, self.admin.served_by(address, &partitions)).await;
+                    let result = self
+                        .send(
+                            deadlines.request,
+                            deadlines.round,
+                            self.admin.served_by(address, &partitions),
+                        )
+                        .await;
                     (leader, result)
                 }),
                 Some((_, Err(failure))) => drop(served.insert(leader, Err(failure.clone()))),
-                None => drop(served.insert(leader, Err(ProbeFailure::not_asked("no broker reports its address")))),
+                None => drop(served.insert(
+                    leader,
+                    Err(ProbeFailure::not_asked("no broker reports its address")),
+                )),
             }
         }
         served.extend(in_flight.collect::<Vec<_>>().await);
@@ -147,7 +231,11 @@ impl TraceClient {
     }
 
     /// The current metadata log. Waits if it has not been read to its end yet.
-    pub(super) async fn log(&self, reader: Option<&MetadataLogReader>, until: Moment) -> ProbeResult<ControllerLog> {
+    pub(super) async fn log(
+        &self,
+        reader: Option<&MetadataLogReader>,
+        until: Moment,
+    ) -> ProbeResult<ControllerLog> {
         match reader {
             Some(reader) => reader.current(&self.clock, until).await,
             None => Err(ProbeFailure::not_asked("--controller was not specified")),
@@ -161,15 +249,29 @@ impl TraceClient {
         deadlines: Deadlines,
     ) -> ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>> {
         match most_listed_address(observation).filter(|_| !topics.is_empty()) {
-            Some(address) => self.send(deadlines.request, deadlines.round, self.admin.eligible_of(address, topics)).await,
+            Some(address) => {
+                self.send(
+                    deadlines.request,
+                    deadlines.round,
+                    self.admin.eligible_of(address, topics),
+                )
+                .await
+            }
             None => Err(ProbeFailure::not_asked("not needed for any partition")),
         }
     }
 }
 
-/// The address of the responding broker that most others list. An isolated broker would return stale metadata.
+/// The address of the responding broker that most others list. An isolated broker would return
+/// stale metadata.
 pub(super) fn most_listed_address(observation: &TraceRound) -> Option<&HostPort> {
     let members = ClusterMembers::of(observation);
-    let most_listed = members.nodes().iter().filter(|node| node.responds()).max_by_key(|node| node.listed_by.len());
-    most_listed.and_then(|node| node.address).or_else(|| observation.views().next().map(|(address, _)| address))
+    let most_listed = members
+        .nodes()
+        .iter()
+        .filter(|node| node.responds())
+        .max_by_key(|node| node.listed_by.len());
+    most_listed
+        .and_then(|node| node.address)
+        .or_else(|| observation.views().next().map(|(address, _)| address))
 }

@@ -1,4 +1,5 @@
-//! A round of requests in progress. It queries the bootstrap addresses, and then every broker that a response names.
+//! A round of requests in progress. It queries the bootstrap addresses, and then every broker that
+//! a response names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -7,7 +8,9 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::observation::{AddressResponses, FailureKind, ProbeFailure, ProbeResult, TraceRound, View};
+use super::observation::{
+    AddressResponses, FailureKind, ProbeFailure, ProbeResult, TraceRound, View,
+};
 use super::requests::{Deadlines, QuorumResponse, TraceClient, ViewResponse, most_listed_address};
 use super::shared_topics::SharedTopics;
 use crate::ids::HostPort;
@@ -30,7 +33,11 @@ pub(super) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn new(client: &'a TraceClient, log: Option<&'a Image>, deadlines: Deadlines) -> Self {
+    pub(super) fn new(
+        client: &'a TraceClient,
+        log: Option<&'a Image>,
+        deadlines: Deadlines,
+    ) -> Self {
         Self {
             client,
             log,
@@ -54,8 +61,16 @@ impl<'a> Round<'a> {
                 continue;
             }
             self.queried.insert(address.clone());
-            self.views.push(self.client.view(address.clone(), self.log, self.deadlines).boxed());
-            self.quorums.push(self.client.quorum(address, self.deadlines.forwarding, self.deadlines.quorum).boxed());
+            self.views.push(
+                self.client
+                    .view(address.clone(), self.log, self.deadlines)
+                    .boxed(),
+            );
+            self.quorums.push(
+                self.client
+                    .quorum(address, self.deadlines.forwarding, self.deadlines.quorum)
+                    .boxed(),
+            );
         }
     }
 
@@ -65,21 +80,31 @@ impl<'a> Round<'a> {
             tokio::select! {
                 Some((address, view, cluster)) = self.views.next() => {
                     self.query_all(named_addresses(view.as_ref().ok(), cluster.as_ref().ok()));
-                    self.view_results.insert(address, (view.map(|view| topics.share(view)), cluster));
+                    self.view_results.insert(
+                        address, (view.map(|view| topics.share(view)), cluster)
+                    );
                 }
                 Some((address, result)) = self.quorums.next() => self.store_quorum(address, result),
             }
         }
     }
 
-    /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
-    /// cannot reach.
+    /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes
+    /// a dead node from one that only this host cannot reach.
     pub(super) fn repeat_quorum_query(&mut self, observation: &TraceRound) {
-        let is_silent = |responses: &AddressResponses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Silent);
+        let is_silent = |responses: &AddressResponses| {
+            matches!(
+                &responses.view, Err(failure) if failure.why == FailureKind::Silent
+            )
+        };
         if observation.responses.iter().any(is_silent)
             && let Some(address) = most_listed_address(observation)
         {
-            self.quorums.push(self.client.quorum(address.clone(), self.deadlines.retry, self.deadlines.round).boxed());
+            self.quorums.push(
+                self.client
+                    .quorum(address.clone(), self.deadlines.retry, self.deadlines.round)
+                    .boxed(),
+            );
         }
     }
 
@@ -99,7 +124,12 @@ impl<'a> Round<'a> {
     pub(super) fn observation(&mut self, bootstrap: &[HostPort]) -> TraceRound {
         let not_yet = || ProbeFailure::not_asked("not queried yet");
         let view_results = mem::take(&mut self.view_results).into_iter();
-        let addresses = view_results.map(|(address, (view, cluster))| AddressResponses { address, view, cluster, quorum: Err(not_yet()) });
+        let addresses = view_results.map(|(address, (view, cluster))| AddressResponses {
+            address,
+            view,
+            cluster,
+            quorum: Err(not_yet()),
+        });
         TraceRound {
             scope: self.client.scope.clone(),
             ended_at: Duration::ZERO,
@@ -128,8 +158,14 @@ impl<'a> Round<'a> {
     }
 }
 
-fn named_addresses(view: Option<&ClusterView>, cluster: Option<&ClusterDescription>) -> Vec<HostPort> {
+fn named_addresses(
+    view: Option<&ClusterView>,
+    cluster: Option<&ClusterDescription>,
+) -> Vec<HostPort> {
     let listed = view.into_iter().flat_map(|view| &view.brokers);
     let registered = cluster.into_iter().flat_map(|cluster| &cluster.brokers);
-    listed.chain(registered).map(|broker| broker.listener.clone()).collect()
+    listed
+        .chain(registered)
+        .map(|broker| broker.listener.clone())
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! The row types of a [`ClusterSnapshot`](super::ClusterSnapshot). The field names are a public interface (docs/reference/trace.md).
+//! The row types of a [`ClusterSnapshot`](super::ClusterSnapshot). The field names are a public
+//! interface (docs/reference/trace.md).
 
 use serde::Serialize;
 
@@ -47,7 +48,8 @@ pub(crate) struct NodeRow {
     pub(crate) is_broker: bool,
     /// Its listener for clients.
     pub(crate) address: Option<String>,
-    /// Whether it responds to Metadata. `None` if it was not queried, or another broker has its address.
+    /// Whether it responds to Metadata. `None` if it was not queried, or another broker has its
+    /// address.
     pub(crate) answers: Option<bool>,
     /// Why it does not respond, or why that is unknown.
     pub(crate) why: Option<String>,
@@ -122,7 +124,8 @@ pub(crate) struct PartitionRow {
     pub(crate) elr: Option<Vec<BrokerId>>,
     /// The last known eligible leader replicas; `None`: unknown.
     pub(crate) last_known_elr: Option<Vec<BrokerId>>,
-    /// The high watermark that the leader reports. `None` if the partition is not served, or unknown.
+    /// The high watermark that the leader reports. `None` if the partition is not served, or
+    /// unknown.
     pub(crate) high_watermark: Option<i64>,
     /// The error code that the leader returns.
     pub(crate) refused: Option<i16>,

@@ -1,4 +1,5 @@
-//! Deduplicates topic metadata, so that each additional view costs little more memory than its differences.
+//! Deduplicates topic metadata, so that each additional view costs little more memory than its
+//! differences.
 
 use std::collections::HashMap;
 use std::mem;
@@ -18,8 +19,16 @@ pub(super) struct SharedTopics {
 impl SharedTopics {
     /// Converts a response, replacing each topic with a shared copy if an equal one is known.
     pub(super) fn share(&mut self, view: ClusterView) -> View {
-        let topics = view.topics.into_iter().map(|topic| self.intern(topic)).collect();
-        View { cluster_id: view.cluster_id, brokers: view.brokers, topics }
+        let topics = view
+            .topics
+            .into_iter()
+            .map(|topic| self.intern(topic))
+            .collect();
+        View {
+            cluster_id: view.cluster_id,
+            brokers: view.brokers,
+            topics,
+        }
     }
 
     fn intern(&mut self, topic: TopicView) -> Arc<TopicView> {
@@ -27,7 +36,10 @@ impl SharedTopics {
         if let Some(known) = now.iter().find(|known| ***known == topic) {
             return Arc::clone(known);
         }
-        let before = self.before.get(&topic.name).and_then(|known| known.iter().find(|known| ***known == topic));
+        let before = self
+            .before
+            .get(&topic.name)
+            .and_then(|known| known.iter().find(|known| ***known == topic));
         let shared = before.map_or_else(|| Arc::new(topic), Arc::clone);
         now.push(Arc::clone(&shared));
         shared

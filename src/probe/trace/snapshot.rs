@@ -10,7 +10,9 @@ use super::comparison::{self, ComparedPartition, PartitionVersion};
 use super::diagnosis::{Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
 use super::observation::{AddressResponses, FailureKind, ProbeFailure, ProbeResult, TraceRound};
-use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
+use super::rows::{
+    AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow,
+};
 use super::text::brokers;
 use super::zookeeper::ZooKeeperRow;
 use crate::clock::millis;
@@ -59,7 +61,8 @@ pub(crate) struct ClusterSnapshot {
     pub(crate) partitions_seen: usize,
     /// The number of those that are inconsistent or unhealthy.
     pub(crate) partitions_notable: usize,
-    /// All partitions of the requested topic. Without one, the notable partitions, with unavailable or inconsistent ones first.
+    /// All partitions of the requested topic. Without one, the notable partitions, with unavailable
+    /// or inconsistent ones first.
     pub(crate) partitions: Vec<PartitionRow>,
     /// The number of partitions omitted because of the limit.
     pub(crate) partitions_left_out: usize,
@@ -72,12 +75,20 @@ impl ClusterSnapshot {
     pub(crate) fn of(observation: &TraceRound, diagnosis: &Diagnosis) -> Self {
         let members = ClusterMembers::of(observation);
         let table = PartitionTable::of(observation, &members);
-        let node = |node: &TracedNode<'_>| node_row(node, observation, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
+        let node = |node: &TracedNode<'_>| {
+            node_row(
+                node,
+                observation,
+                table.leads.get(&node.id).copied().unwrap_or(0),
+                diagnosis,
+            )
+        };
         let mut nodes: Vec<NodeRow> = members.nodes().iter().map(node).collect();
         let mut controller_log_offset = observation.log.as_ref().ok().map(|log| log.offset);
         let zookeeper = observation.zookeeper_row();
         if zookeeper.is_some() {
-            // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
+            // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a
+            // broker without a session.
             controller_log_offset = None;
             for node in &mut nodes {
                 node.stopping = None;
@@ -99,7 +110,9 @@ impl ClusterSnapshot {
             next: diagnosis.next.clone(),
             findings: diagnosis.findings.iter().map(finding_row).collect(),
             unknown: diagnosis.unknown.clone(),
-            cluster_id: observation.views().find_map(|(_, view)| view.cluster_id.clone()),
+            cluster_id: observation
+                .views()
+                .find_map(|(_, view)| view.cluster_id.clone()),
             quorum: observation.quorum().map(quorum_row),
             controller_log_offset,
             nodes,
@@ -109,7 +122,11 @@ impl ClusterSnapshot {
                 .filter(|responses| members.is_unadvertised(&responses.address))
                 .map(address_row)
                 .collect(),
-            controllers: observation.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
+            controllers: observation
+                .controllers
+                .iter()
+                .map(|(address, result)| controller_row(address, result))
+                .collect(),
             topic: observation.scope.topic.clone(),
             topics,
             partitions_seen,
@@ -148,9 +165,14 @@ impl PartitionTable {
             let is_notable = compared.is_notable(observation);
             table.notable += usize::from(is_notable);
             if is_notable || observation.scope.topic.is_some() {
-                let is_urgent = observation.scope.topic.is_none() && compared.is_urgent(observation);
+                let is_urgent =
+                    observation.scope.topic.is_none() && compared.is_urgent(observation);
                 let rows = &mut table.rows[usize::from(!is_urgent)];
-                if rows.len() < PARTITIONS_MAX { rows.push(partition_row(&compared, observation, is_notable)) } else { table.omitted += 1 }
+                if rows.len() < PARTITIONS_MAX {
+                    rows.push(partition_row(&compared, observation, is_notable))
+                } else {
+                    table.omitted += 1
+                }
             }
         }
         table
@@ -186,16 +208,25 @@ fn quorum_row(quorum: &QuorumView) -> QuorumRow {
     }
 }
 
-fn node_row(node: &TracedNode<'_>, observation: &TraceRound, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
+fn node_row(
+    node: &TracedNode<'_>,
+    observation: &TraceRound,
+    leads: usize,
+    diagnosis: &Diagnosis,
+) -> NodeRow {
     let is_own = |responses: &&AddressResponses| node.sharing.is_empty() || responses.view.is_err();
     let responses = node.responses.filter(is_own);
     let view = responses.and_then(|responses| responses.view.as_ref().ok());
     let (why, why_short) = match (responses.map(|responses| &responses.view), node.successor) {
         (Some(Err(failure)), _) => Some((failure.to_string(), failure.word())),
-        (None, Some(other)) => Some((format!("its address now belongs to broker {other}"), "address reused".to_owned())),
-        (None, None) if node.responds() => {
-            Some((format!("{} advertise this address", brokers(&node.sharing)), "shared address".to_owned()))
-        }
+        (None, Some(other)) => Some((
+            format!("its address now belongs to broker {other}"),
+            "address reused".to_owned(),
+        )),
+        (None, None) if node.responds() => Some((
+            format!("{} advertise this address", brokers(&node.sharing)),
+            "shared address".to_owned(),
+        )),
         _ => None,
     }
     .unzip();
@@ -210,7 +241,9 @@ fn node_row(node: &TracedNode<'_>, observation: &TraceRound, leads: usize, diagn
         listed_by: node.listed_by.clone(),
         listed_of: observation.views().count(),
         fenced: node.is_fenced,
-        stopping: node.registration.map(|registration| registration.in_controlled_shutdown),
+        stopping: node
+            .registration
+            .map(|registration| registration.in_controlled_shutdown),
         broker_epoch: node.registration.map(|registration| registration.epoch),
         role: node.role,
         log_end_offset: node.log.and_then(|log| log.offset),
@@ -221,7 +254,10 @@ fn node_row(node: &TracedNode<'_>, observation: &TraceRound, leads: usize, diagn
         topics: known.clone().map(Iterator::count),
         partitions: known.map(|topics| topics.map(|topic| topic.partitions.len()).sum()),
         leads,
-        is_marked: diagnosis.findings.iter().any(|finding| finding.nodes.contains(&node.id)),
+        is_marked: diagnosis
+            .findings
+            .iter()
+            .any(|finding| finding.nodes.contains(&node.id)),
     }
 }
 
@@ -236,15 +272,28 @@ fn address_row(responses: &AddressResponses) -> AddressRow {
 fn controller_row(address: &HostPort, result: &ProbeResult<QuorumView>) -> ControllerRow {
     let (active, why) = match result {
         Ok(_) => (Some(true), None),
-        Err(ProbeFailure { why: FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER), .. }) => (Some(false), None),
+        Err(ProbeFailure {
+            why: FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+            ..
+        }) => (Some(false), None),
         Err(failure) => (None, Some(failure.to_string())),
     };
-    ControllerRow { address: address.to_string(), active, why }
+    ControllerRow {
+        address: address.to_string(),
+        active,
+        why,
+    }
 }
 
-fn partition_row(compared: &ComparedPartition<'_>, observation: &TraceRound, is_marked: bool) -> PartitionRow {
+fn partition_row(
+    compared: &ComparedPartition<'_>,
+    observation: &TraceRound,
+    is_marked: bool,
+) -> PartitionRow {
     let eligible = observation.eligible(&compared.partition);
-    let served = compared.newest().and_then(|view| observation.served(view.leader?, &compared.partition));
+    let served = compared
+        .newest()
+        .and_then(|view| observation.served(view.leader?, &compared.partition));
     let refused = served.and_then(Result::err);
     PartitionRow {
         topic: compared.partition.topic.clone(),
@@ -275,7 +324,8 @@ fn logged_row(compared: &ComparedPartition<'_>, observation: &TraceRound) -> Opt
 
 fn version_row(version: &PartitionVersion<'_>) -> VersionRow {
     let view = version.view;
-    let nodes = |of: fn(&PartitionView) -> &Vec<BrokerId>| view.map(of).cloned().unwrap_or_default();
+    let nodes =
+        |of: fn(&PartitionView) -> &Vec<BrokerId>| view.map(of).cloned().unwrap_or_default();
     VersionRow {
         shown_by: version.responders.to_vec(),
         known: view.is_some(),

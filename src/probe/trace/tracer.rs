@@ -1,6 +1,8 @@
-//! Queries every layer once: all nodes concurrently, with a timeout per request and a deadline for the round.
+//! Queries every layer once: all nodes concurrently, with a timeout per request and a deadline for
+//! the round.
 //!
-//! Responses determine which nodes are queried next. A request that times out is reported, not retried.
+//! Responses determine which nodes are queried next. A request that times out is reported, not
+//! retried.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +26,8 @@ use crate::kafka::zookeeper::Ensemble;
 const SERVED_MAX: usize = 10_000;
 const ELIGIBLE_TOPICS_MAX: usize = 100;
 
-/// Observes one cluster on demand. It keeps its connections and the discovered brokers between rounds.
+/// Observes one cluster on demand. It keeps its connections and the discovered brokers between
+/// rounds.
 #[derive(Debug)]
 pub(crate) struct Tracer {
     client: TraceClient,
@@ -40,8 +43,15 @@ pub(crate) struct Tracer {
 }
 
 impl Tracer {
-    /// Creates a tracer from bootstrap brokers and optional controller listeners, which share one security configuration.
-    pub(crate) fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
+    /// Creates a tracer from bootstrap brokers and optional controller listeners, which share one
+    /// security configuration.
+    pub(crate) fn new(
+        bootstrap: Vec<HostPort>,
+        controllers: Vec<HostPort>,
+        scope: Scope,
+        security: Security,
+        clock: Clock,
+    ) -> Self {
         let client = TraceClient::new(scope, &security, clock);
         Self {
             client,
@@ -68,29 +78,57 @@ impl Tracer {
 
     /// Runs one round, which ends in time even if nodes do not respond.
     pub(crate) async fn observe(&mut self, within: Duration) -> TraceRound {
-        let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
-        let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
+        let Self {
+            client,
+            bootstrap,
+            controllers,
+            security,
+            known,
+            topics,
+            log,
+            zookeeper,
+        } = self;
+        let read_znodes =
+            async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
         let began = client.clock.now();
         let deadlines = Deadlines::of(began, within);
         if log.is_none() && !controllers.is_empty() {
-            *log = Some(MetadataLogReader::start(controllers.clone(), security, client.clock.clone()));
+            *log = Some(MetadataLogReader::start(
+                controllers.clone(),
+                security,
+                client.clock.clone(),
+            ));
         }
-        // Read first, because a later reading could include commits made after a broker responded, which would make it look stale.
-        let log_before = client.log(log.as_ref(), deadlines.log_before).await.ok().map(|log| log.image);
+        // Read first, because a later reading could include commits made after a broker responded,
+        // which would make it look stale.
+        let log_before = client
+            .log(log.as_ref(), deadlines.log_before)
+            .await
+            .ok()
+            .map(|log| log.image);
         let before = read_znodes(deadlines.log_before).await.and_then(Result::ok);
-        let log_before = log_before.or_else(|| before.as_ref().map(|metadata| Arc::new(metadata.image())));
+        let log_before =
+            log_before.or_else(|| before.as_ref().map(|metadata| Arc::new(metadata.image())));
         let mut round = Round::new(client, log_before.as_deref(), deadlines);
         round.query_all(bootstrap.iter().chain(known.iter()).cloned());
-        let controller_results =
-            join_all(controllers.iter().map(|address| client.quorum(address.clone(), deadlines.request, deadlines.views)));
-        let ((), controller_results) = tokio::join!(round.collect_views(topics), controller_results);
+        let controller_results = join_all(
+            controllers
+                .iter()
+                .map(|address| client.quorum(address.clone(), deadlines.request, deadlines.views)),
+        );
+        let ((), controller_results) =
+            tokio::join!(round.collect_views(topics), controller_results);
         topics.end_round();
 
         let mut observation = round.observation(bootstrap);
         round.repeat_quorum_query(&observation);
         let (by_leader, partitions_left_out) = partitions_to_query(&observation);
         // ZooKeeper mode has no eligible leader replicas.
-        let (elr_topics, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_needing_elr(&observation) };
+        let (elr_topics, topics_left_out) = if zookeeper.is_some() {
+            (Vec::new(), 0)
+        } else {
+            topics_needing_elr(&observation)
+        };
         let (served, eligible, ()) = tokio::join!(
             client.served(&observation, by_leader, deadlines),
             client.eligible(&observation, &elr_topics, deadlines),
@@ -99,7 +137,11 @@ impl Tracer {
         // Read again last, because the first reading may be older than a broker's response.
         let log = client.log(log.as_ref(), deadlines.quorum).await;
         let znodes = zookeeper.as_ref().zip(read_znodes(deadlines.quorum).await);
-        let znodes = znodes.map(|(reader, after)| Znodes { ensemble: reader.ensemble.clone(), before, after });
+        let znodes = znodes.map(|(reader, after)| Znodes {
+            ensemble: reader.ensemble.clone(),
+            before,
+            after,
+        });
         round.add_quorums(&mut observation);
         let room = ADDRESSES_MAX.saturating_sub(known.len());
         known.extend(round.queried.into_iter().take(room));
@@ -121,12 +163,20 @@ impl Tracer {
     }
 }
 
-/// The partitions to query on each leader according to the newest versions, and the number skipped because of the limit.
+/// The partitions to query on each leader according to the newest versions, and the number skipped
+/// because of the limit.
 fn partitions_to_query(observation: &TraceRound) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
     let mut by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
     let mut skipped = 0;
     for compared in comparison::partitions(observation, &ClusterMembers::of(observation)) {
-        let Some(PartitionView { leader: Some(leader), leader_epoch, .. }) = compared.newest() else { continue };
+        let Some(PartitionView {
+            leader: Some(leader),
+            leader_epoch,
+            ..
+        }) = compared.newest()
+        else {
+            continue;
+        };
         match by_leader.entry(*leader).or_default() {
             led if led.len() < SERVED_MAX => led.push((compared.partition, *leader_epoch)),
             _ => skipped += 1,
@@ -135,8 +185,8 @@ fn partitions_to_query(observation: &TraceRound) -> (BTreeMap<BrokerId, Vec<InEp
     (by_leader, skipped)
 }
 
-/// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
-/// skipped because of the limit.
+/// The topics whose eligible leader replicas are needed: the requested one, or those with a notable
+/// partition. Also returns the number skipped because of the limit.
 fn topics_needing_elr(observation: &TraceRound) -> (Vec<TopicName>, usize) {
     let members = ClusterMembers::of(observation);
     let notable = comparison::partitions(observation, &members)
@@ -161,9 +211,14 @@ mod tests {
             view.isr.pop();
             topic(&format!("topic-{index:03}"), vec![view])
         };
-        view_of(&mut observation, 1).topics.extend((0..ELIGIBLE_TOPICS_MAX + 7).map(|index| unhealthy(index).into()));
+        view_of(&mut observation, 1)
+            .topics
+            .extend((0..ELIGIBLE_TOPICS_MAX + 7).map(|index| unhealthy(index).into()));
         let (elr_topics, skipped) = topics_needing_elr(&observation);
-        assert_eq!((elr_topics.len(), skipped, elr_topics[0].to_string()), (ELIGIBLE_TOPICS_MAX, 7, "topic-000".to_owned()));
+        assert_eq!(
+            (elr_topics.len(), skipped, elr_topics[0].to_string()),
+            (ELIGIBLE_TOPICS_MAX, 7, "topic-000".to_owned())
+        );
         observation.scope.topic = Some("orders".into());
         view_of(&mut observation, 1).topics.truncate(1);
         assert_eq!(topics_needing_elr(&observation), (vec!["orders".into()], 0));

@@ -38,17 +38,34 @@ pub(super) struct ZnodeReader {
 impl ZnodeReader {
     pub(super) fn start(ensemble: Ensemble, scope: &Scope) -> Self {
         let (sender, latest) = watch::channel(Err(ZnodeError::Incomplete));
-        let scope = zookeeper::ZnodeScope { topics: scope.topic.clone().map(|topic| [topic].into()), configs: false };
+        let scope = zookeeper::ZnodeScope {
+            topics: scope.topic.clone().map(|topic| [topic].into()),
+            configs: false,
+        };
         let task = tokio::spawn(zookeeper::follow(ensemble.clone(), scope, move |reading| {
-            drop(sender.send_replace(reading.map(|metadata| Arc::new(metadata.clone())).map_err(ZnodeError::Read)));
+            drop(
+                sender.send_replace(
+                    reading
+                        .map(|metadata| Arc::new(metadata.clone()))
+                        .map_err(ZnodeError::Read),
+                ),
+            );
         }));
-        Self { ensemble, latest, _task: AbortOnDropHandle::new(task) }
+        Self {
+            ensemble,
+            latest,
+            _task: AbortOnDropHandle::new(task),
+        }
     }
 
     /// The latest reading. Waits for the first one until the deadline.
     pub(super) async fn current(&self, clock: &Clock, until: Moment) -> ZnodeResult {
         let mut latest = self.latest.clone();
-        let _ = timeout_at(clock.instant_of(until), latest.wait_for(|reading| !matches!(reading, Err(ZnodeError::Incomplete)))).await;
+        let _ = timeout_at(
+            clock.instant_of(until),
+            latest.wait_for(|reading| !matches!(reading, Err(ZnodeError::Incomplete))),
+        )
+        .await;
         latest.borrow().clone()
     }
 }
@@ -78,20 +95,35 @@ pub(crate) struct ZooKeeperRow {
 }
 
 impl TraceRound {
-    /// Uses the znodes as the metadata log, unless they describe another cluster or a former state of this one.
+    /// Uses the znodes as the metadata log, unless they describe another cluster or a former state
+    /// of this one.
     pub(super) fn add_znodes(&mut self, mut znodes: Option<Znodes>) {
         if let Some(Znodes { before, after, .. }) = &mut znodes {
-            let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
-            let ids: Vec<&String> = self.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
+            let id = after
+                .as_ref()
+                .ok()
+                .and_then(|metadata| metadata.cluster_id.clone());
+            let ids: Vec<&String> = self
+                .views()
+                .filter_map(|(_, view)| view.cluster_id.as_ref())
+                .collect();
             if let Some(id) = id.filter(|id| !ids.is_empty() && !ids.contains(&id)) {
                 *after = Err(ZnodeError::OtherCluster(id));
             } else if self.quorum().is_some() {
                 *after = Err(ZnodeError::KRaft);
             }
-            self.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
+            self.log_before = before
+                .as_ref()
+                .filter(|_| after.is_ok())
+                .map(|metadata| Arc::new(metadata.image()));
             if let Ok(metadata) = after {
                 let controller = metadata.controller().unwrap_or(BrokerId(-1));
-                self.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
+                self.log = Ok(ControllerLog {
+                    image: Arc::new(metadata.image()),
+                    offset: -1,
+                    controller,
+                    pending: 0,
+                });
             }
         }
         self.znodes = znodes;
@@ -99,7 +131,9 @@ impl TraceRound {
 
     /// The znodes, unless the brokers turned out to run in KRaft mode.
     pub(super) fn znodes(&self) -> Option<&Znodes> {
-        self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(ZnodeError::KRaft)))
+        self.znodes
+            .as_ref()
+            .filter(|znodes| !matches!(znodes.after, Err(ZnodeError::KRaft)))
     }
 
     pub(super) fn zookeeper_row(&self) -> Option<ZooKeeperRow> {
@@ -107,7 +141,12 @@ impl TraceRound {
         Some(ZooKeeperRow {
             address: znodes.ensemble.to_string(),
             controller: znodes.controller(),
-            controller_epoch: znodes.after.as_ref().ok().and_then(|metadata| metadata.controller_epoch).map(|epoch| epoch.0),
+            controller_epoch: znodes
+                .after
+                .as_ref()
+                .ok()
+                .and_then(|metadata| metadata.controller_epoch)
+                .map(|epoch| epoch.0),
             why: znodes.after.as_ref().err().map(ToString::to_string),
         })
     }

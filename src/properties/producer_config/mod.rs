@@ -1,6 +1,8 @@
-//! Validates producer properties under their Java names: which exist, which values they accept, and which are supported. Pure.
+//! Validates producer properties under their Java names: which exist, which values they accept, and
+//! which are supported. Pure.
 //!
-//! The plan check reports the findings, so the clients can convert the values without error messages of their own.
+//! The plan check reports the findings, so the clients can convert the values without error
+//! messages of their own.
 
 mod keys;
 pub mod librdkafka;
@@ -95,8 +97,13 @@ pub(crate) struct Finding {
 /// All properties of a producer, sorted by name.
 #[must_use]
 pub fn settings() -> &'static [Setting] {
-    static OF_PRODUCER: LazyLock<Vec<Setting>> =
-        LazyLock::new(|| keys::SETTINGS.iter().filter(|setting| setting.name != crate::ids::DNS_CACHE_TTL).copied().collect());
+    static OF_PRODUCER: LazyLock<Vec<Setting>> = LazyLock::new(|| {
+        keys::SETTINGS
+            .iter()
+            .filter(|setting| setting.name != crate::ids::DNS_CACHE_TTL)
+            .copied()
+            .collect()
+    });
     &OF_PRODUCER
 }
 
@@ -107,7 +114,10 @@ pub(crate) fn group_settings() -> &'static [Setting] {
 
 /// The property of this name.
 pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
-    keys::SETTINGS.binary_search_by(|setting| setting.name.cmp(name)).ok().and_then(|index| keys::SETTINGS.get(index))
+    keys::SETTINGS
+        .binary_search_by(|setting| setting.name.cmp(name))
+        .ok()
+        .and_then(|index| keys::SETTINGS.get(index))
 }
 
 /// The level of support for the property with this name.
@@ -117,37 +127,66 @@ pub(crate) fn classify(name: &str) -> Support {
 
 /// Checks a group's properties for this engine: each one alone, then their combinations.
 pub(crate) fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = config.iter().filter_map(|(key, value)| validate_one(key, value, engine)).collect();
+    let mut findings: Vec<Finding> = config
+        .iter()
+        .filter_map(|(key, value)| validate_one(key, value, engine))
+        .collect();
     // librdkafka has no such rule.
     if engine != EngineKind::Librdkafka {
         findings.extend(delivery_timeout_too_short(config));
     }
     findings.extend(idempotence_conflicts(config, engine));
     findings.extend(zstd_not_built_in(config, engine));
-    for delay in ["retry.backoff", "reconnect.backoff", "socket.connection.setup.timeout"] {
-        findings.extend(initial_above_max(config, &format!("{delay}.ms"), &format!("{delay}.max.ms")));
+    for delay in [
+        "retry.backoff",
+        "reconnect.backoff",
+        "socket.connection.setup.timeout",
+    ] {
+        findings.extend(initial_above_max(
+            config,
+            &format!("{delay}.ms"),
+            &format!("{delay}.max.ms"),
+        ));
     }
     findings
 }
 
 /// An enumerated value in the letter case that the clients expect. Other values are unchanged.
 pub(super) fn respelled(name: &str, value: String) -> String {
-    let words = match setting(name).or_else(|| librdkafka_names::own(name)).map(|setting| setting.value) {
-        Some(Value::Word { words, any_case: false }) => words,
+    let words = match setting(name)
+        .or_else(|| librdkafka_names::own(name))
+        .map(|setting| setting.value)
+    {
+        Some(Value::Word {
+            words,
+            any_case: false,
+        }) => words,
         _ => &[],
     };
-    words.iter().find(|word| word.eq_ignore_ascii_case(&value)).map_or(value, |word| (*word).to_owned())
+    words
+        .iter()
+        .find(|word| word.eq_ignore_ascii_case(&value))
+        .map_or(value, |word| (*word).to_owned())
 }
 
 pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Finding> {
-    let (message, hint) = match (setting(key), librdkafka_names::own(key), engine == EngineKind::Librdkafka) {
+    let (message, hint) = match (
+        setting(key),
+        librdkafka_names::own(key),
+        engine == EngineKind::Librdkafka,
+    ) {
         (Some(_), _, true) => return librdkafka::unavailable(key),
         (Some(_), _, false) | (None, Some(_), true) => return None,
-        (None, Some(_), false) => {
-            (format!("the {} engine has no property `{key}`", engine.name()), "remove it, or set `engine = \"librdkafka\"`".to_owned())
-        }
+        (None, Some(_), false) => (
+            format!("the {} engine has no property `{key}`", engine.name()),
+            "remove it, or set `engine = \"librdkafka\"`".to_owned(),
+        ),
         (None, None, _) => {
-            let names: Vec<&str> = keys::SETTINGS.iter().map(|setting| setting.name).chain(librdkafka_names::all()).collect();
+            let names: Vec<&str> = keys::SETTINGS
+                .iter()
+                .map(|setting| setting.name)
+                .chain(librdkafka_names::all())
+                .collect();
             let hint = match nearest(key, &names) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => "use the Java producer's property names, such as `linger.ms`".to_owned(),
@@ -159,14 +198,25 @@ pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Finding> {
 }
 
 fn validate_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
-    let support = if holds_secret(key) { keys::SECRET } else { classify(key) };
+    let support = if holds_secret(key) {
+        keys::SECRET
+    } else {
+        classify(key)
+    };
     if let Support::Refused(instead) = support {
-        return Some(about_key(key, Severity::Error, format!("`{key}` cannot be set here"), instead.to_owned()));
+        return Some(about_key(
+            key,
+            Severity::Error,
+            format!("`{key}` cannot be set here"),
+            instead.to_owned(),
+        ));
     }
     if let Some(finding) = unavailable(key, engine) {
         return Some(finding);
     }
-    let Some(setting) = setting(key) else { return invalid_value(librdkafka_names::own(key)?, value, "librdkafka") };
+    let Some(setting) = setting(key) else {
+        return invalid_value(librdkafka_names::own(key)?, value, "librdkafka");
+    };
     if let Some(finding) = invalid_value(setting, value, "the Java producer") {
         return Some(finding);
     }
@@ -174,7 +224,10 @@ fn validate_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
         return librdkafka::validate(key, value);
     }
     match setting.support {
-        Support::NotYet { like } if engine == EngineKind::Native && like.is_none_or(|like| !like.eq_ignore_ascii_case(value.trim())) => {
+        Support::NotYet { like }
+            if engine == EngineKind::Native
+                && like.is_none_or(|like| !like.eq_ignore_ascii_case(value.trim())) =>
+        {
             let hint = match like {
                 Some(like) => format!("the producer behaves as if the value were \"{like}\""),
                 None => "remove the property; it has no effect".to_owned(),
@@ -194,10 +247,14 @@ fn invalid_value(setting: &Setting, value: &str, client: &str) -> Option<Finding
             Ok(number) if (min..=max).contains(&number) => return None,
             Ok(_) if max == i64::MAX => (format!("must be at least {min}"), bounds),
             Ok(_) => (format!("must be between {min} and {max}"), bounds),
-            Err(_) if setting.name.ends_with(".ms") => {
-                ("must be an integer".to_owned(), "write the number of milliseconds without a unit".to_owned())
-            }
-            Err(_) => ("must be an integer".to_owned(), "write the number without a unit".to_owned()),
+            Err(_) if setting.name.ends_with(".ms") => (
+                "must be an integer".to_owned(),
+                "write the number of milliseconds without a unit".to_owned(),
+            ),
+            Err(_) => (
+                "must be an integer".to_owned(),
+                "write the number without a unit".to_owned(),
+            ),
         },
         Value::WholeOr { also, min, max } => match value.parse::<i64>() {
             Ok(number) if number == also || (min..=max).contains(&number) => return None,
@@ -205,14 +262,26 @@ fn invalid_value(setting: &Setting, value: &str, client: &str) -> Option<Finding
         },
         Value::Number if value.parse::<f64>().is_ok() => return None,
         Value::Number => ("must be a number".to_owned(), "for example 0.8".to_owned()),
-        Value::Truth if value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") => return None,
-        Value::Truth => ("must be a boolean".to_owned(), "use true or false".to_owned()),
-        Value::Word { words, any_case } if words.iter().any(|word| *word == value || (any_case && word.eq_ignore_ascii_case(value))) => {
+        Value::Truth
+            if value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") =>
+        {
             return None;
         }
-        Value::Word { words, .. } => {
-            (format!("must be one of {}", words.join(", ")), format!("for example \"{}\"", words.first().unwrap_or(&"")))
+        Value::Truth => (
+            "must be a boolean".to_owned(),
+            "use true or false".to_owned(),
+        ),
+        Value::Word { words, any_case }
+            if words
+                .iter()
+                .any(|word| *word == value || (any_case && word.eq_ignore_ascii_case(value))) =>
+        {
+            return None;
         }
+        Value::Word { words, .. } => (
+            format!("must be one of {}", words.join(", ")),
+            format!("for example \"{}\"", words.first().unwrap_or(&"")),
+        ),
         Value::Text => return None,
     };
     let message = format!("`{}` {requirement}", setting.name);
@@ -223,64 +292,121 @@ fn number(config: &BTreeMap<String, String>, key: &str) -> Option<i64> {
     config.get(key)?.trim().parse().ok()
 }
 
-/// Java rejects this too if `delivery.timeout.ms` is set explicitly. Otherwise it raises the default.
+/// Java rejects this too if `delivery.timeout.ms` is set explicitly. Otherwise it raises the
+/// default.
 fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Finding> {
     let delivery = number(config, "delivery.timeout.ms")?;
     let linger = number(config, "linger.ms").unwrap_or(5);
     let request = number(config, "request.timeout.ms").unwrap_or(30_000);
     let minimum = linger.saturating_add(request).min(i64::from(i32::MAX));
-    let message = format!("`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + {request}");
+    let message = format!(
+        "`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + \
+         {request}"
+    );
     let hint = format!("raise it to at least {minimum}, or lower `request.timeout.ms`");
-    (delivery >= 0 && delivery < minimum).then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
+    (delivery >= 0 && delivery < minimum)
+        .then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
 }
 
-/// As in Java, `acks` and `retries` conflict only with explicit idempotence, but the in-flight limit also applies by default.
+/// As in Java, `acks` and `retries` conflict only with explicit idempotence, but the in-flight
+/// limit also applies by default.
 fn idempotence_conflicts(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
-    let explicit = config.get("enable.idempotence").map(|explicit| explicit.trim().to_ascii_lowercase());
+    let explicit = config
+        .get("enable.idempotence")
+        .map(|explicit| explicit.trim().to_ascii_lowercase());
     let is_requested = explicit.as_deref() == Some("true");
     // librdkafka has it off by default.
-    let off = explicit.as_deref() == Some("false") || engine == EngineKind::Librdkafka && !is_requested;
-    let error = |key: &str, message, hint: &str| about_value(key, Severity::Error, message, hint.to_owned());
+    let off =
+        explicit.as_deref() == Some("false") || engine == EngineKind::Librdkafka && !is_requested;
+    let error = |key: &str, message, hint: &str| {
+        about_value(key, Severity::Error, message, hint.to_owned())
+    };
     let mut findings = Vec::new();
-    if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| is_requested && matches!(*acks, "0" | "1")) {
+    if let Some(acks) = config
+        .get("acks")
+        .map(|acks| acks.trim())
+        .filter(|acks| is_requested && matches!(*acks, "0" | "1"))
+    {
         let message = format!("`enable.idempotence` = true requires `acks` = \"all\", not {acks}");
-        findings.push(error("acks", message, "set `acks` = \"all\", or remove `enable.idempotence`"));
+        findings.push(error(
+            "acks",
+            message,
+            "set `acks` = \"all\", or remove `enable.idempotence`",
+        ));
     }
     if is_requested && number(config, "retries") == Some(0) {
         let message = "`enable.idempotence` = true requires `retries` greater than 0".to_owned();
-        findings.push(error("retries", message, "remove `retries` or `enable.idempotence`"));
+        findings.push(error(
+            "retries",
+            message,
+            "remove `retries` or `enable.idempotence`",
+        ));
     }
     const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
     if let Some(in_flight) = number(config, IN_FLIGHT).filter(|in_flight| !off && *in_flight > 5) {
-        let message = format!("idempotence (enabled by default) allows at most 5 in-flight requests, not {in_flight}");
-        findings.push(error(IN_FLIGHT, message, "use 5 or fewer, or set `enable.idempotence` = false"));
+        let message = format!(
+            "idempotence (enabled by default) allows at most 5 in-flight requests, not {in_flight}"
+        );
+        findings.push(error(
+            IN_FLIGHT,
+            message,
+            "use 5 or fewer, or set `enable.idempotence` = false",
+        ));
     }
     findings
 }
 
 /// The codec is C code, and not part of every build.
 fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> Option<Finding> {
-    let is_missing = engine == EngineKind::Native && !cfg!(feature = "zstd") && config.get("compression.type")?.trim() == "zstd";
+    let is_missing = engine == EngineKind::Native
+        && !cfg!(feature = "zstd")
+        && config.get("compression.type")?.trim() == "zstd";
     let message = "this build does not include zstd compression";
     let hint = "use gzip, snappy or lz4, or build with `cargo build --release --features zstd`";
-    is_missing.then(|| about_value("compression.type", Severity::Error, message.to_owned(), hint.to_owned()))
+    is_missing.then(|| {
+        about_value(
+            "compression.type",
+            Severity::Error,
+            message.to_owned(),
+            hint.to_owned(),
+        )
+    })
 }
 
 /// An initial delay above its maximum. Java warns, and uses the maximum.
-fn initial_above_max(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
+fn initial_above_max(
+    config: &BTreeMap<String, String>,
+    first: &str,
+    ceiling: &str,
+) -> Option<Finding> {
     let low = number(config, first)?;
     let high = number(config, ceiling)?;
-    let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");
+    let message = format!(
+        "`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first \
+         attempt"
+    );
     let hint = format!("raise `{ceiling}`, or lower `{first}`");
     (low > high).then(|| about_value(first, Severity::Warning, message, hint))
 }
 
 fn about_value(key: &str, severity: Severity, message: String, hint: String) -> Finding {
-    Finding { key: key.to_owned(), about_value: true, severity, message, hint }
+    Finding {
+        key: key.to_owned(),
+        about_value: true,
+        severity,
+        message,
+        hint,
+    }
 }
 
 fn about_key(key: &str, severity: Severity, message: String, hint: String) -> Finding {
-    Finding { key: key.to_owned(), about_value: false, severity, message, hint }
+    Finding {
+        key: key.to_owned(),
+        about_value: false,
+        severity,
+        message,
+        hint,
+    }
 }
 
 #[cfg(test)]
@@ -291,37 +417,69 @@ mod tests {
     #[test]
     fn exactly_the_properties_that_hold_secrets_are_masked() {
         for setting in settings() {
-            assert_eq!(is_secret(setting.name), holds_secret(setting.name), "{}", setting.name);
+            assert_eq!(
+                is_secret(setting.name),
+                holds_secret(setting.name),
+                "{}",
+                setting.name
+            );
         }
     }
 
     fn messages(pairs: &[(&str, &str)]) -> Vec<String> {
-        let config = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let line = |finding: Finding| format!("{:?}: {} | {}", finding.severity, finding.message, finding.hint);
-        examine(&config, EngineKind::Native).into_iter().map(line).collect()
+        let config = pairs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect();
+        let line = |finding: Finding| {
+            format!(
+                "{:?}: {} | {}",
+                finding.severity, finding.message, finding.hint
+            )
+        };
+        examine(&config, EngineKind::Native)
+            .into_iter()
+            .map(line)
+            .collect()
     }
 
     #[test]
     fn settings_are_sorted_and_unique() {
-        assert!(keys::SETTINGS.windows(2).all(|pair| pair[0].name < pair[1].name));
+        assert!(
+            keys::SETTINGS
+                .windows(2)
+                .all(|pair| pair[0].name < pair[1].name)
+        );
     }
 
     #[test]
     fn names_fall_into_four_classes() {
         assert_eq!(classify("linger.ms"), Support::Honoured);
-        assert_eq!(classify("compression.lz4.level"), Support::NotYet { like: Some("9") });
+        assert_eq!(
+            classify("compression.lz4.level"),
+            Support::NotYet { like: Some("9") }
+        );
         assert!(matches!(classify("bootstrap.servers"), Support::Refused(_)));
         assert_eq!(classify("lingr.ms"), Support::Unknown);
     }
 
     #[test]
     fn what_the_native_producer_does_anyway_needs_no_warning() {
-        for (key, value) in
-            [("enable.metrics.push", "false"), ("compression.type", "none"), ("acks", "-1"), ("security.protocol", "plaintext")]
-        {
+        for (key, value) in [
+            ("enable.metrics.push", "false"),
+            ("compression.type", "none"),
+            ("acks", "-1"),
+            ("security.protocol", "plaintext"),
+        ] {
             assert!(messages(&[(key, value)]).is_empty(), "{key}");
         }
-        insta::assert_snapshot!(messages(&[("enable.metrics.push", "true"), ("client.dns.lookup", "resolve_canonical_bootstrap_servers_only"), ("sasl.mechanism", "PLAIN")]).join("\n"), @r#"
+        insta::assert_snapshot!(messages(
+            &[
+                ("enable.metrics.push", "true"),
+                ("client.dns.lookup", "resolve_canonical_bootstrap_servers_only"),
+                ("sasl.mechanism", "PLAIN")
+            ]
+        ).join("\n"), @r#"
         Warning: the native producer ignores `client.dns.lookup`: it tries a host's addresses in turn and does not resolve canonical names | the producer behaves as if the value were "use_all_dns_ips"
         Warning: the native producer ignores `enable.metrics.push`: it does not push client metrics to brokers (KIP-714) | the producer behaves as if the value were "false"
         Warning: the native producer ignores `sasl.mechanism`: it uses the SASL settings in `[cluster.security]` | remove the property; it has no effect
@@ -361,11 +519,19 @@ mod tests {
         for fits in [
             vec![("acks", "1")],
             vec![("retries", "0")],
-            vec![("max.in.flight.requests.per.connection", "6"), ("enable.idempotence", "false")],
+            vec![
+                ("max.in.flight.requests.per.connection", "6"),
+                ("enable.idempotence", "false"),
+            ],
         ] {
             assert!(messages(&fits).is_empty(), "{fits:?}");
         }
-        let all = [("enable.idempotence", "true"), ("acks", "1"), ("retries", "0"), ("max.in.flight.requests.per.connection", "6")];
+        let all = [
+            ("enable.idempotence", "true"),
+            ("acks", "1"),
+            ("retries", "0"),
+            ("max.in.flight.requests.per.connection", "6"),
+        ];
         insta::assert_snapshot!(messages(&all).join("\n"), @r#"
         Error: `enable.idempotence` = true requires `acks` = "all", not 1 | set `acks` = "all", or remove `enable.idempotence`
         Error: `enable.idempotence` = true requires `retries` greater than 0 | remove `retries` or `enable.idempotence`
@@ -380,15 +546,29 @@ mod tests {
     fn zstd_needs_a_build_that_has_it() {
         let found = messages(&[("compression.type", "zstd")]);
         assert_eq!(found.is_empty(), cfg!(feature = "zstd"), "{found:?}");
-        assert!(messages(&[("compression.type", "lz4"), ("compression.lz4.level", "9"), ("compression.gzip.level", "-1")]).is_empty());
+        assert!(
+            messages(&[
+                ("compression.type", "lz4"),
+                ("compression.lz4.level", "9"),
+                ("compression.gzip.level", "-1")
+            ])
+            .is_empty()
+        );
         let java = BTreeMap::from([("compression.type".to_owned(), "zstd".to_owned())]);
         assert!(examine(&java, EngineKind::Java).is_empty());
     }
 
     #[test]
     fn every_property_without_effect_has_its_reason() {
-        let without: Vec<_> = keys::SETTINGS.iter().filter(|setting| matches!(setting.support, Support::NotYet { .. })).collect();
-        assert!(without.iter().all(|setting| reason(setting.name) != "does not implement this property"));
+        let without: Vec<_> = keys::SETTINGS
+            .iter()
+            .filter(|setting| matches!(setting.support, Support::NotYet { .. }))
+            .collect();
+        assert!(
+            without
+                .iter()
+                .all(|setting| reason(setting.name) != "does not implement this property")
+        );
     }
 
     #[test]
@@ -397,8 +577,13 @@ mod tests {
         insta::assert_snapshot!(messages(&[("delivery.timeout.ms", "30004")]).join("\n"), @r#"
         Error: `delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = 5 + 30000 | raise it to at least 30005, or lower `request.timeout.ms`
         "#);
-        assert!(messages(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java raises its default");
-        insta::assert_snapshot!(messages(&[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]).join("\n"), @r#"
+        assert!(
+            messages(&[("request.timeout.ms", "200000")]).is_empty(),
+            "without delivery.timeout.ms Java raises its default"
+        );
+        insta::assert_snapshot!(messages(
+            &[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]
+        ).join("\n"), @r#"
         Warning: `retry.backoff.ms` = 5000 exceeds `retry.backoff.max.ms` = 1000, so the maximum applies from the first attempt | raise `retry.backoff.max.ms`, or lower `retry.backoff.ms`
         "#);
     }

@@ -3,13 +3,23 @@
 /// Why the native producer ignores a Java property, as a phrase that follows "the native producer".
 pub(crate) fn reason(name: &str) -> &'static str {
     match name {
-        "client.dns.lookup" => "tries a host's addresses in turn and does not resolve canonical names",
-        "compression.lz4.level" => "supports only the fast LZ4 compressor, which Java uses at its default level of 9",
-        "config.providers" | "interceptor.classes" | "partitioner.class" => "cannot load Java classes",
+        "client.dns.lookup" => {
+            "tries a host's addresses in turn and does not resolve canonical names"
+        }
+        "compression.lz4.level" => {
+            "supports only the fast LZ4 compressor, which Java uses at its default level of 9"
+        }
+        "config.providers" | "interceptor.classes" | "partitioner.class" => {
+            "cannot load Java classes"
+        }
         "enable.metrics.push" => "does not push client metrics to brokers (KIP-714)",
-        _ if name.starts_with("metric") => "records events in the run's results instead of Kafka client metrics",
+        _ if name.starts_with("metric") => {
+            "records events in the run's results instead of Kafka client metrics"
+        }
         _ if name.starts_with("sasl.") => "uses the SASL settings in `[cluster.security]`",
-        _ if name.starts_with("ssl.") || name.starts_with("security.") => "uses the settings in `[cluster.security]`",
+        _ if name.starts_with("ssl.") || name.starts_with("security.") => {
+            "uses the settings in `[cluster.security]`"
+        }
         _ if name.starts_with("transaction") => "does not support transactions",
         _ => "does not implement this property",
     }

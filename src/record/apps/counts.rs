@@ -63,9 +63,15 @@ impl WireCounts {
         macro_rules! add {
             ($($field:ident)*) => { $(self.$field += other.$field;)* };
         }
-        add!(connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes);
-        add!(metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches);
-        add!(commits failed_commits injected_faults short_delays reported_acknowledged reported_failed);
+        add!(
+            connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes
+        );
+        add!(
+            metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches
+        );
+        add!(
+            commits failed_commits injected_faults short_delays reported_acknowledged reported_failed
+        );
         add_all(&mut self.requests, &other.requests);
         add_all(&mut self.errors, &other.errors);
     }
@@ -77,10 +83,12 @@ pub(crate) struct AppAudit {
     /// Acknowledged, and in the log or deleted from its start.
     pub(crate) found: Option<u64>,
     pub(crate) lost: Option<u64>,
-    /// In the log although their response never reached the client, or was an error. Sending them again made duplicates.
+    /// In the log although their response never reached the client, or was an error. Sending them
+    /// again made duplicates.
     pub(crate) written_without_ack: Option<u64>,
     pub(crate) duplicated: Option<u64>,
-    /// Committed records with the key and value of an earlier one. The wire does not show whether they are meant as copies.
+    /// Committed records with the key and value of an earlier one. The wire does not show whether
+    /// they are meant as copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) identical: Option<u64>,
     /// Lost, because their batch had the sequence numbers of another.

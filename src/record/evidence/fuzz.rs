@@ -6,21 +6,32 @@ use crate::masking::Masker;
 /// Its letters are in no escape sequence, and not in the mask.
 const SECRET: &str = "zjqkwzjqkw";
 
-/// Reads arbitrary bytes as the output of an application, with a secret in place of each zero byte. Returns the number of warnings.
+/// Reads arbitrary bytes as the output of an application, with a secret in place of each zero byte.
+/// Returns the number of warnings.
 ///
 /// # Panics
 /// If the secret remains in a line or in its message.
-#[cfg_attr(not(fuzzing), expect(unreachable_pub, reason = "only the fuzzer's build exports it"))]
+#[cfg_attr(
+    not(fuzzing),
+    expect(unreachable_pub, reason = "only the fuzzer's build exports it")
+)]
 pub fn fuzz(data: &[u8]) -> u64 {
     let mut masker = Masker::new([SECRET]);
     let mut observations = Observations::default();
     for line in String::from_utf8_lossy(data).replace('\0', SECRET).lines() {
         let masked = masker.mask(line);
-        assert!(!masked.contains(SECRET) && !log::message(&masked).contains(SECRET), "{masked}");
+        assert!(
+            !masked.contains(SECRET) && !log::message(&masked).contains(SECRET),
+            "{masked}"
+        );
         observations.add_line(&masked);
     }
     let all = observations.take_all();
-    assert!(all.iter().all(|one| !log::message(&one.text).contains(SECRET)), "{all:?}");
+    assert!(
+        all.iter()
+            .all(|one| !log::message(&one.text).contains(SECRET)),
+        "{all:?}"
+    );
     all.iter().map(|one| one.count).sum()
 }
 

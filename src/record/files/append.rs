@@ -15,7 +15,11 @@ pub(super) struct CsvFile {
 impl CsvFile {
     /// The file is created with the first row, so a table without rows has none.
     pub(super) fn on_first_row(path: PathBuf, columns: &'static str) -> Self {
-        Self { path, columns, writer: None }
+        Self {
+            path,
+            columns,
+            writer: None,
+        }
     }
 
     pub(super) fn create(path: PathBuf, columns: &'static str) -> Result<Self> {
@@ -25,7 +29,9 @@ impl CsvFile {
     }
 
     fn open(&mut self) -> Result<()> {
-        self.writer = Some(csv::Writer::from_writer(File::create(&self.path).map_err(RecordError::io("create", &self.path))?));
+        self.writer = Some(csv::Writer::from_writer(
+            File::create(&self.path).map_err(RecordError::io("create", &self.path))?,
+        ));
         self.row(self.columns.split(','))?;
         self.flush()
     }
@@ -34,11 +40,20 @@ impl CsvFile {
         if self.writer.is_none() {
             self.open()?;
         }
-        let written = self.writer.as_mut().map_or(Ok(()), |writer| writer.write_record(cells));
-        written.map_err(|source| RecordError::Csv { path: self.path.clone(), source })
+        let written = self
+            .writer
+            .as_mut()
+            .map_or(Ok(()), |writer| writer.write_record(cells));
+        written.map_err(|source| RecordError::Csv {
+            path: self.path.clone(),
+            source,
+        })
     }
 
     pub(super) fn flush(&mut self) -> Result<()> {
-        self.writer.as_mut().map_or(Ok(()), csv::Writer::flush).map_err(RecordError::io("write", &self.path))
+        self.writer
+            .as_mut()
+            .map_or(Ok(()), csv::Writer::flush)
+            .map_err(RecordError::io("write", &self.path))
     }
 }

@@ -6,8 +6,9 @@ use super::cell;
 use crate::ids::BrokerId;
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
 
-pub(super) const COLUMNS: &str = "second,node,state,cpu_percent,memory_bytes,network_rx_bytes,network_tx_bytes,leaders,under_replicated,\
-partitions_probed,high_watermark_sum,log_end_offset_sum,uncommitted_sum";
+pub(super) const COLUMNS: &str = "second,node,state,cpu_percent,memory_bytes,network_rx_bytes,\
+                                  network_tx_bytes,leaders,under_replicated,partitions_probed,\
+                                  high_watermark_sum,log_end_offset_sum,uncommitted_sum";
 
 #[derive(Debug, Default)]
 pub(super) struct BrokerRows {
@@ -20,7 +21,10 @@ impl BrokerRows {
         let usage = sample.usage.unwrap_or_default();
         let before = self.last.insert(sample.node, (sample.second, usage));
         // Differences are valid only between consecutive seconds.
-        let before = before.filter(|(second, _)| second + 1 == sample.second).map(|(_, usage)| usage).unwrap_or_default();
+        let before = before
+            .filter(|(second, _)| second + 1 == sample.second)
+            .map(|(_, usage)| usage)
+            .unwrap_or_default();
         let led = sample.led.as_ref();
         [
             sample.second.to_string(),
@@ -57,12 +61,22 @@ fn sum(led: &LedPartitions, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> 
     led.probed.iter().map(of).sum()
 }
 
-/// The number of uncommitted records in the probed partitions that have followers. `None` if any is unknown, or if there are no such
-/// partitions: without followers, a lag of 0 would wrongly suggest that replication keeps up.
+/// The number of uncommitted records in the probed partitions that have followers. `None` if any is
+/// unknown, or if there are no such partitions: without followers, a lag of 0 would wrongly suggest
+/// that replication keeps up.
 fn uncommitted(led: &LedPartitions) -> Option<i64> {
-    let mut replicated = led.probed.iter().filter(|end| end.replicas != Some(1)).peekable();
+    let mut replicated = led
+        .probed
+        .iter()
+        .filter(|end| end.replicas != Some(1))
+        .peekable();
     replicated.peek()?;
-    replicated.map(|end| end.replicas.and(end.log_end_offset?.checked_sub(end.high_watermark?))).sum()
+    replicated
+        .map(|end| {
+            end.replicas
+                .and(end.log_end_offset?.checked_sub(end.high_watermark?))
+        })
+        .sum()
 }
 
 #[cfg(test)]
@@ -90,7 +104,11 @@ mod tests {
             (4_100_000, 10_000_000, None),
         ];
         for (cpu_us_total, read_at_us, expected) in rows {
-            let now = Usage { cpu_us_total: Some(cpu_us_total), read_at_us, ..EARLIER };
+            let now = Usage {
+                cpu_us_total: Some(cpu_us_total),
+                read_at_us,
+                ..EARLIER
+            };
             assert_eq!(cpu_percent(&EARLIER, &now).as_deref(), expected, "{now:?}");
         }
     }
@@ -113,7 +131,10 @@ mod tests {
                 replicas: *replicas,
                 ..LogEnd::sample(0, *high_watermark, Some(*end))
             };
-            let led = LedPartitions { probed: ends.iter().map(end).collect(), ..LedPartitions::default() };
+            let led = LedPartitions {
+                probed: ends.iter().map(end).collect(),
+                ..LedPartitions::default()
+            };
             assert_eq!(uncommitted(&led), expected, "{ends:?}");
         }
     }

@@ -21,7 +21,8 @@ struct Line<'a> {
     format: Option<u32>,
 }
 
-/// With `gzip`, each write becomes a complete gzip member, so the file of a killed run is still valid.
+/// With `gzip`, each write becomes a complete gzip member, so the file of a killed run is still
+/// valid.
 #[derive(Debug)]
 struct Destination {
     file: File,
@@ -57,23 +58,41 @@ pub(super) struct EventsFile {
 impl EventsFile {
     pub(super) fn create(path: PathBuf, gzip: bool) -> Result<Self> {
         let file = File::create(&path).map_err(RecordError::io("create", &path))?;
-        Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }), line: Vec::new(), bytes_left: BYTES_MAX })
+        Ok(Self {
+            path,
+            writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }),
+            line: Vec::new(),
+            bytes_left: BYTES_MAX,
+        })
     }
 
     pub(super) fn write(&mut self, timed: &TimedEvent) -> Result<()> {
         self.line.clear();
-        let line = Line { stamped: timed, format: matches!(timed.event, Event::RunStarted(_)).then_some(FORMAT) };
-        serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
+        let line = Line {
+            stamped: timed,
+            format: matches!(timed.event, Event::RunStarted(_)).then_some(FORMAT),
+        };
+        serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json {
+            path: self.path.clone(),
+            source,
+        })?;
         self.line.push(b'\n');
         self.bytes_left = self
             .bytes_left
             .checked_sub(self.line.len() as u64)
-            .ok_or_else(|| RecordError::TooLong { path: self.path.clone(), bytes_max: BYTES_MAX })?;
-        self.writer.write_all(&self.line).map_err(RecordError::io("write", &self.path))
+            .ok_or_else(|| RecordError::TooLong {
+                path: self.path.clone(),
+                bytes_max: BYTES_MAX,
+            })?;
+        self.writer
+            .write_all(&self.line)
+            .map_err(RecordError::io("write", &self.path))
     }
 
     pub(super) fn flush(&mut self) -> Result<()> {
-        self.writer.flush().map_err(RecordError::io("write", &self.path))
+        self.writer
+            .flush()
+            .map_err(RecordError::io("write", &self.path))
     }
 }
 
@@ -86,13 +105,26 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
         let mut file = EventsFile::create(path.clone(), false).unwrap();
-        let event = TimedEvent { time_us: 1, worker: 0, event: Event::EventsLost { count: 7 } };
+        let event = TimedEvent {
+            time_us: 1,
+            worker: 0,
+            event: Event::EventsLost { count: 7 },
+        };
         file.bytes_left = 120;
         file.write(&event).unwrap();
-        let error = std::iter::repeat_with(|| file.write(&event)).take(120).find_map(Result::err).unwrap();
-        assert!(error.to_string().contains("reached the size limit"), "{error}");
+        let error = std::iter::repeat_with(|| file.write(&event))
+            .take(120)
+            .find_map(Result::err)
+            .unwrap();
+        assert!(
+            error.to_string().contains("reached the size limit"),
+            "{error}"
+        );
         file.flush().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
-        assert!(text.len() <= 120 && text.ends_with('\n') && text.lines().count() > 1, "{text}");
+        assert!(
+            text.len() <= 120 && text.ends_with('\n') && text.lines().count() > 1,
+            "{text}"
+        );
     }
 }

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use super::{cell, millis};
 use crate::record::event::{Event, TimedEvent};
 
-pub(super) const COLUMNS: &str =
-    "time_ms,worker,group,producer,reason,full,topics,request_bytes,response_bytes,round_trip_us,node,update_version,outcome";
+pub(super) const COLUMNS: &str = "time_ms,worker,group,producer,reason,full,topics,request_bytes,\
+                                  response_bytes,round_trip_us,node,update_version,outcome";
 
-/// The row limit per group and second. Further requests are counted in `seconds.csv` and recorded in full in `facts.jsonl`. The same limit
-/// applies per layer in `layers.csv`.
+/// The row limit per group and second. Further requests are counted in `seconds.csv` and recorded
+/// in full in `facts.jsonl`. The same limit applies per layer in `layers.csv`.
 pub(crate) const ROWS_PER_SECOND_MAX: u32 = 1_000;
 
-/// Limits the rows for requests or layer observations. The result depends only on the events and their order.
+/// Limits the rows for requests or layer observations. The result depends only on the events and
+/// their order.
 #[derive(Debug, Default)]
 pub(crate) struct RowBudget {
     /// The current second and its row count, per group or layer.

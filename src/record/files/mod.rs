@@ -1,7 +1,8 @@
 //! Writes the files of a run that are derived directly from its events, one module per file.
 //!
-//! Most files are appended to, and small tables are replaced by a rename. Both are written out by each [`Files::tick`], so that a killed
-//! run leaves valid files. The columns are a public interface, documented in `docs/reference/output.md` and fixed by a test.
+//! Most files are appended to, and small tables are replaced by a rename. Both are written out by
+//! each [`Files::tick`], so that a killed run leaves valid files. The columns are a public
+//! interface, documented in `docs/reference/output.md` and fixed by a test.
 
 mod append;
 mod audit;
@@ -93,7 +94,10 @@ impl Files {
     /// If a file cannot be created.
     pub(crate) fn create(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
-            events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { EVENTS }), gzip_events)?,
+            events: events::EventsFile::create(
+                folder.file(if gzip_events { EVENTS_GZIP } else { EVENTS }),
+                gzip_events,
+            )?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
             steps: ReplacedTable::create(folder.file(STEPS), steps::COLUMNS)?,
             step_ledger: StepLedger::default(),
@@ -106,7 +110,10 @@ impl Files {
             requesters: CsvFile::on_first_row(folder.file(REQUESTERS), requesters::COLUMNS),
             consumers: CsvFile::on_first_row(folder.file(CONSUMERS), consumers::COLUMNS),
             audit_pairs: CsvFile::on_first_row(folder.file(AUDIT), audit::PAIR_COLUMNS),
-            audit_partitions: CsvFile::on_first_row(folder.file(AUDIT_PARTITIONS), audit::PARTITION_COLUMNS),
+            audit_partitions: CsvFile::on_first_row(
+                folder.file(AUDIT_PARTITIONS),
+                audit::PARTITION_COLUMNS,
+            ),
             lost: CsvFile::on_first_row(folder.file(LOST), audit::LOST_COLUMNS),
             errors: ReplacedTable::create(folder.file(ERRORS), errors::COLUMNS)?,
             error_ledger: ErrorLedger::default(),
@@ -131,12 +138,19 @@ impl Files {
                 self.seconds.row(seconds::row(timed.worker, second)?)?;
                 self.latency.write_second(second)
             }
-            Event::MetadataRequest { .. } => metadata::row(timed, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
+            Event::MetadataRequest { .. } => metadata::row(timed, &mut self.metadata_budget)
+                .map_or(Ok(()), |row| self.metadata.row(row)),
             Event::Broker(sample) => self.brokers.row(self.broker_rows.row(sample)),
-            Event::RequesterSecond(second) => self.requesters.row(requesters::row(timed.worker, second)?),
-            Event::ConsumerSecond(second) => self.consumers.row(consumers::row(timed.worker, second)?),
+            Event::RequesterSecond(second) => {
+                self.requesters.row(requesters::row(timed.worker, second)?)
+            }
+            Event::ConsumerSecond(second) => {
+                self.consumers.row(consumers::row(timed.worker, second)?)
+            }
             Event::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),
-            Event::AuditPartition(partition) => self.audit_partitions.row(audit::partition_row(partition)),
+            Event::AuditPartition(partition) => {
+                self.audit_partitions.row(audit::partition_row(partition))
+            }
             Event::LostRecords(lost) => self.lost.row(audit::lost_row(lost)),
             _ => Ok(()),
         }

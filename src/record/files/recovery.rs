@@ -7,8 +7,9 @@ use super::{cell, millis};
 use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
 use crate::record::error::Result;
 
-pub(super) const COLUMNS: &str =
-    "step,worker,group,producer,topic,partition,last_ok_ms,first_due_unserved_ms,first_error_ms,first_ok_ms,outage_ms,recovered";
+pub(super) const COLUMNS: &str = "step,worker,group,producer,topic,partition,last_ok_ms,\
+                                  first_due_unserved_ms,first_error_ms,first_ok_ms,outage_ms,\
+                                  recovered";
 
 /// What a step did to one producer's partition. Times in microseconds since the start of `steady`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +48,10 @@ pub(crate) fn write_recovery(path: &Path, rows: &[RecoveryRow]) -> Result<()> {
     write_recovery_rows(path, rows.iter().cloned())
 }
 
-pub(crate) fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
+pub(crate) fn write_recovery_rows(
+    path: &Path,
+    rows: impl Iterator<Item = RecoveryRow>,
+) -> Result<()> {
     replace_table(path, COLUMNS, rows.map(|row| cells(&row)))
 }
 

@@ -18,13 +18,18 @@ pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     columns: &str,
     rows: impl IntoIterator<Item = R>,
 ) -> Result<()> {
-    let csv_error = |source| RecordError::Csv { path: path.to_path_buf(), source };
+    let csv_error = |source| RecordError::Csv {
+        path: path.to_path_buf(),
+        source,
+    };
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(columns.split(',')).map_err(csv_error)?;
     for row in rows {
         table.write_record(row).map_err(csv_error)?;
     }
-    let content = table.into_inner().map_err(|e| RecordError::io("write", path)(e.into_error()))?;
+    let content = table
+        .into_inner()
+        .map_err(|e| RecordError::io("write", path)(e.into_error()))?;
     replace(path, &content)
 }
 
@@ -38,10 +43,17 @@ pub(super) struct ReplacedTable {
 impl ReplacedTable {
     pub(super) fn create(path: PathBuf, columns: &'static str) -> Result<Self> {
         replace_table(&path, columns, std::iter::empty::<[String; 0]>())?;
-        Ok(Self { path, columns, has_changed: false })
+        Ok(Self {
+            path,
+            columns,
+            has_changed: false,
+        })
     }
 
-    pub(super) fn flush<const N: usize>(&mut self, rows: impl Iterator<Item = [String; N]>) -> Result<()> {
+    pub(super) fn flush<const N: usize>(
+        &mut self,
+        rows: impl Iterator<Item = [String; N]>,
+    ) -> Result<()> {
         if self.has_changed {
             replace_table(&self.path, self.columns, rows)?;
             self.has_changed = false;

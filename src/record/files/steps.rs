@@ -4,8 +4,8 @@ use super::{cell, millis};
 use crate::record::event::StepOutcome;
 use crate::record::step::StepRecord;
 
-pub(super) const COLUMNS: &str =
-    "step,parent,round,action,target,resolved_node,was_controller,requested_ms,acknowledged_ms,observed_ms,outcome,detail";
+pub(super) const COLUMNS: &str = "step,parent,round,action,target,resolved_node,was_controller,\
+                                  requested_ms,acknowledged_ms,observed_ms,outcome,detail";
 
 pub(super) fn row(step: &StepRecord) -> [String; 12] {
     let nodes: Vec<String> = step.nodes.iter().map(ToString::to_string).collect();

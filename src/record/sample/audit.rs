@@ -2,27 +2,57 @@
 
 use super::Sample;
 use crate::ids::{ProducerIndex, TopicPartition, orders};
-use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, LostPlace, LostRecords};
+use crate::record::audit::{
+    AuditCounts, AuditEnded, AuditPair, AuditPartition, LostPlace, LostRecords,
+};
 use crate::record::event::Event;
 
 impl Sample {
     /// A partition that holds only the records of the group's first producer.
-    pub(crate) fn audited(self, at_ms: i64, partition: i32, group: &str, counts: AuditCounts) -> Self {
+    pub(crate) fn audited(
+        self,
+        at_ms: i64,
+        partition: i32,
+        group: &str,
+        counts: AuditCounts,
+    ) -> Self {
         let records = counts.found + counts.duplicated;
         let end_offset = (counts.found + counts.duplicated) as i64;
-        let log = AuditPartition { records, end_offset, ..AuditPartition::empty(orders(partition), 0) };
+        let log = AuditPartition {
+            records,
+            end_offset,
+            ..AuditPartition::empty(orders(partition), 0)
+        };
         let TopicPartition { topic, partition } = orders(partition);
-        let pair = AuditPair { group: group.to_owned(), producer: ProducerIndex(0), topic, partition, counts };
-        self.at(at_ms, Event::AuditPartition(Box::new(log))).at(at_ms, Event::AuditPair(Box::new(pair)))
+        let pair = AuditPair {
+            group: group.to_owned(),
+            producer: ProducerIndex(0),
+            topic,
+            partition,
+            counts,
+        };
+        self.at(at_ms, Event::AuditPartition(Box::new(log)))
+            .at(at_ms, Event::AuditPair(Box::new(pair)))
     }
 
     pub(crate) fn unread(self, at_ms: i64, partition: i32, why: &str) -> Self {
-        let log = AuditPartition { unread: Some(why.to_owned()), ..AuditPartition::empty(orders(partition), 0) };
+        let log = AuditPartition {
+            unread: Some(why.to_owned()),
+            ..AuditPartition::empty(orders(partition), 0)
+        };
         self.at(at_ms, Event::AuditPartition(Box::new(log)))
     }
 
     /// Lost records of the group's first producer. `due_ms` is the range of their due times.
-    pub(crate) fn lost(self, at_ms: i64, partition: i32, group: &str, records: u64, due_ms: (i64, i64), place: LostPlace) -> Self {
+    pub(crate) fn lost(
+        self,
+        at_ms: i64,
+        partition: i32,
+        group: &str,
+        records: u64,
+        due_ms: (i64, i64),
+        place: LostPlace,
+    ) -> Self {
         let TopicPartition { topic, partition } = orders(partition);
         let lost = LostRecords {
             group: group.to_owned(),
@@ -40,7 +70,10 @@ impl Sample {
     }
 
     pub(crate) fn audit_ended(self, at_ms: i64, change: impl FnOnce(&mut AuditEnded)) -> Self {
-        let mut ended = AuditEnded { took_us: 250_000, ..AuditEnded::default() };
+        let mut ended = AuditEnded {
+            took_us: 250_000,
+            ..AuditEnded::default()
+        };
         change(&mut ended);
         self.at(at_ms, Event::AuditEnded(Box::new(ended)))
     }

@@ -1,12 +1,15 @@
-//! Builders of observations of the metadata layers: three combined broker/controller nodes and the topic `orders`. Times are in
-//! milliseconds.
+//! Builders of observations of the metadata layers: three combined broker/controller nodes and the
+//! topic `orders`. Times are in milliseconds.
 
 use super::{Pair, Sample};
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicName, UpdateVersion};
+use crate::ids::{
+    BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicName, UpdateVersion,
+};
 use crate::record::broker_second::LogEnd;
 use crate::record::event::Event;
 use crate::record::layer_events::{
-    BrokerReport, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond,
+    BrokerReport, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState,
+    ProbeSecond,
 };
 
 /// The time between the last observation of an old state and the first observation of the new one.
@@ -14,7 +17,12 @@ pub(crate) const POLL_MS: i64 = 10;
 
 /// A partition's state: index, leader (0: none), epoch, ISR.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PartitionSpec(pub(crate) i32, pub(crate) i32, pub(crate) i32, pub(crate) &'static [i32]);
+pub(crate) struct PartitionSpec(
+    pub(crate) i32,
+    pub(crate) i32,
+    pub(crate) i32,
+    pub(crate) &'static [i32],
+);
 
 impl PartitionSpec {
     pub(crate) fn state(self) -> PartitionState {
@@ -54,7 +62,12 @@ fn some_node(node: i32) -> Option<BrokerId> {
 }
 
 fn broker_state(broker: i32, broker_epoch: i64, is_fenced: bool) -> BrokerState {
-    BrokerState { broker: BrokerId(broker), broker_epoch, is_fenced, in_controlled_shutdown: false }
+    BrokerState {
+        broker: BrokerId(broker),
+        broker_epoch,
+        is_fenced,
+        in_controlled_shutdown: false,
+    }
 }
 
 pub(crate) fn fenced(broker: i32) -> ControllerChange {
@@ -67,7 +80,10 @@ pub(crate) fn unfenced(broker: i32) -> ControllerChange {
 }
 
 pub(crate) fn stopping(broker: i32) -> ControllerChange {
-    ControllerChange::BrokerChanged(BrokerState { in_controlled_shutdown: true, ..broker_state(broker, 5, false) })
+    ControllerChange::BrokerChanged(BrokerState {
+        in_controlled_shutdown: true,
+        ..broker_state(broker, 5, false)
+    })
 }
 
 /// A broker has registered again.
@@ -76,15 +92,20 @@ pub(crate) fn registered(broker: i32) -> ControllerChange {
 }
 
 impl Sample {
-    /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500, controller 1.
+    /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500,
+    /// controller 1.
     pub(crate) fn image(self, specs: &[PartitionSpec], at_ms: i64) -> Self {
         let image = ControllerImage {
             offset: 500,
             controller: Some(BrokerId(1)),
-            brokers: (1..=3).map(|broker| broker_state(broker, 5, false)).collect(),
+            brokers: (1..=3)
+                .map(|broker| broker_state(broker, 5, false))
+                .collect(),
             partitions: specs.iter().map(|spec| spec.state()).collect(),
         };
-        let stream = self.followed(Some(1), at_ms).at(at_ms, Event::ControllerImage(Box::new(image)));
+        let stream = self
+            .followed(Some(1), at_ms)
+            .at(at_ms, Event::ControllerImage(Box::new(image)));
         (1..=3).fold(stream, |stream, node| stream.fetched(node, 500, at_ms))
     }
 
@@ -93,21 +114,42 @@ impl Sample {
         self.late_record(offset, change, at_ms - 5, at_ms)
     }
 
-    pub(crate) fn late_record(self, offset: i64, change: ControllerChange, written_ms: i64, at_ms: i64) -> Self {
-        let record = ControllerRecord { offset, controller_epoch: LeaderEpoch(3), controller_time_us: written_ms * 1000, change };
+    pub(crate) fn late_record(
+        self,
+        offset: i64,
+        change: ControllerChange,
+        written_ms: i64,
+        at_ms: i64,
+    ) -> Self {
+        let record = ControllerRecord {
+            offset,
+            controller_epoch: LeaderEpoch(3),
+            controller_time_us: written_ms * 1000,
+            change,
+        };
         self.at(at_ms, Event::ControllerRecord(Box::new(record)))
     }
 
     /// The record at this offset is committed.
     pub(crate) fn committed(self, offset: i64, at_ms: i64) -> Self {
-        self.at(at_ms, Event::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - POLL_MS) * 1000) })
+        self.at(
+            at_ms,
+            Event::ControllerCommitted {
+                high_watermark: offset + 1,
+                not_before_us: Some((at_ms - POLL_MS) * 1000),
+            },
+        )
     }
 
     pub(crate) fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
         let event = Event::ControllerFollowed {
             node: node.map(BrokerId),
             epoch: node.map(|_| LeaderEpoch(3)),
-            detail: if node.is_some() { "it claims leadership".to_owned() } else { "no controller responds".to_owned() },
+            detail: if node.is_some() {
+                "it claims leadership".to_owned()
+            } else {
+                "no controller responds".to_owned()
+            },
         };
         self.at(at_ms, event)
     }
@@ -115,16 +157,38 @@ impl Sample {
     /// A node has the record at this offset.
     pub(crate) fn fetched(self, node: i32, offset: i64, at_ms: i64) -> Self {
         let not_before_us = Some((at_ms - POLL_MS) * 1000);
-        self.at(at_ms, Event::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
+        self.at(
+            at_ms,
+            Event::NodeFetched {
+                node: BrokerId(node),
+                is_voter: true,
+                log_end_offset: offset + 1,
+                not_before_us,
+            },
+        )
     }
 
     pub(crate) fn report(self, node: i32, report: BrokerReport, at_ms: i64) -> Self {
-        self.at(at_ms, Event::BrokerReported { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), report })
+        self.at(
+            at_ms,
+            Event::BrokerReported {
+                node: BrokerId(node),
+                not_before_us: Some((at_ms - POLL_MS) * 1000),
+                report,
+            },
+        )
     }
 
     /// A broker stops responding to the probes.
     pub(crate) fn silent(self, node: i32, at_ms: i64) -> Self {
-        self.report(node, BrokerReport::Nothing { why: "timed out".to_owned(), is_timeout: false }, at_ms)
+        self.report(
+            node,
+            BrokerReport::Nothing {
+                why: "timed out".to_owned(),
+                is_timeout: false,
+            },
+            at_ms,
+        )
     }
 
     pub(crate) fn reports_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
@@ -144,10 +208,25 @@ impl Sample {
 
     pub(crate) fn reports_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
         let topic_id = Some(topic_id());
-        self.report(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
+        self.report(
+            node,
+            BrokerReport::Topic {
+                topic: TopicName::from("orders"),
+                topic_id,
+                partition_count,
+                error: None,
+            },
+            at_ms,
+        )
     }
 
-    pub(crate) fn serves(self, node: i32, spec: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
+    pub(crate) fn serves(
+        self,
+        node: i32,
+        spec: PartitionSpec,
+        error: Option<i16>,
+        at_ms: i64,
+    ) -> Self {
         let event = Event::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
@@ -161,7 +240,14 @@ impl Sample {
     }
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
-    pub(crate) fn learned(self, pair: Pair, spec: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn learned(
+        self,
+        pair: Pair,
+        spec: PartitionSpec,
+        from_node: i32,
+        version: u64,
+        at_ms: i64,
+    ) -> Self {
         let event = Event::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -178,7 +264,14 @@ impl Sample {
     }
 
     /// The partition count of `orders` in a producer's cache changes from `counts.0` to `counts.1`.
-    pub(crate) fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn counted(
+        self,
+        pair: Pair,
+        counts: (u32, u32),
+        reason: &str,
+        version: u64,
+        at_ms: i64,
+    ) -> Self {
         let event = Event::PartitionCount {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -195,8 +288,13 @@ impl Sample {
 
     pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
-        if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
-            stream.events.last_mut().map(|timed| &mut timed.event)
+        if let Some(Event::MetadataRequest {
+            node,
+            outcome,
+            round_trip_us,
+            update_version,
+            ..
+        }) = stream.events.last_mut().map(|timed| &mut timed.event)
         {
             *node = BrokerId(requested.node);
             requested.outcome.clone_into(outcome);
@@ -219,7 +317,13 @@ impl Sample {
     }
 
     /// A connection closes with `in_flight` requests outstanding.
-    pub(crate) fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
+    pub(crate) fn disconnected(
+        self,
+        pair: Pair,
+        node: i32,
+        (cause, in_flight): (&str, u32),
+        at_ms: i64,
+    ) -> Self {
         let event = Event::Disconnected {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -235,7 +339,9 @@ impl Sample {
     /// A connection closes with its client, which had tried to use it for `for_ms`.
     pub(crate) fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
-        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.event) {
+        if let Some(Event::Disconnected { not_ready_us, .. }) =
+            stream.events.last_mut().map(|timed| &mut timed.event)
+        {
             *not_ready_us = Some(for_ms * 1000);
         }
         stream
@@ -267,8 +373,16 @@ impl Sample {
         self.at(at_ms, event)
     }
 
-    /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU time.
-    pub(crate) fn probes(mut self, from: i64, until: i64, requests: u64, cpu_us: u64, fast_ms: u64) -> Self {
+    /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU
+    /// time.
+    pub(crate) fn probes(
+        mut self,
+        from: i64,
+        until: i64,
+        requests: u64,
+        cpu_us: u64,
+        fast_ms: u64,
+    ) -> Self {
         for second in from..until {
             let metrics = ProbeSecond {
                 second,
@@ -296,13 +410,30 @@ pub(crate) struct CompletedRequest {
 
 /// A request that succeeded in 1 ms.
 pub(crate) fn succeeded(node: i32, reason: &'static str, version: u64) -> CompletedRequest {
-    CompletedRequest { node, reason, outcome: "updated", took_ms: 1, version }
+    CompletedRequest {
+        node,
+        reason,
+        outcome: "updated",
+        took_ms: 1,
+        version,
+    }
 }
 
 impl LogEnd {
     /// Of `orders`, without an epoch or a replica count.
-    pub(crate) fn sample(partition: i32, high_watermark: Option<i64>, log_end_offset: Option<i64>) -> Self {
+    pub(crate) fn sample(
+        partition: i32,
+        high_watermark: Option<i64>,
+        log_end_offset: Option<i64>,
+    ) -> Self {
         let topic = "orders".into();
-        Self { topic, partition: PartitionIndex(partition), leader_epoch: None, replicas: None, high_watermark, log_end_offset }
+        Self {
+            topic,
+            partition: PartitionIndex(partition),
+            leader_epoch: None,
+            replicas: None,
+            high_watermark,
+            log_end_offset,
+        }
     }
 }

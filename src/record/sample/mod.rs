@@ -13,8 +13,8 @@ use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, StepNumber, TopicName,
 use crate::record::broker_second::BrokerSecond;
 use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{
-    ConsumerInfo, ConsumerSecond, Event, GeneratorSecond, GroupInfo, GroupSecond, Phase, RequesterInfo, RequesterSecond, RunStarted,
-    StepOutcome, TimedEvent, Totals,
+    ConsumerInfo, ConsumerSecond, Event, GeneratorSecond, GroupInfo, GroupSecond, Phase,
+    RequesterInfo, RequesterSecond, RunStarted, StepOutcome, TimedEvent, Totals,
 };
 use crate::record::evidence::{Observations, Signal, Source};
 use crate::record::histogram::LatencyHistogram;
@@ -24,7 +24,8 @@ use crate::record::step::StepLedger;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 
-/// A signal, its broker, its count in each second, its longest duration in milliseconds, and its message.
+/// A signal, its broker, its count in each second, its longest duration in milliseconds, and its
+/// message.
 pub(crate) type SignalRow = (Signal, i32, u64, u64, &'static str);
 
 /// A builder of an event stream. Times are in milliseconds since the start of `steady`.
@@ -50,7 +51,10 @@ impl Sample {
             plan_path: "plans/sample.toml".to_owned(),
             seed: 7,
             steady_at: "2026-11-29T10:00:02Z".to_owned(),
-            versions: BTreeMap::from([("chaos".to_owned(), "0.1.0".to_owned()), ("kafka".to_owned(), "4.3.0".to_owned())]),
+            versions: BTreeMap::from([
+                ("chaos".to_owned(), "0.1.0".to_owned()),
+                ("kafka".to_owned(), "4.3.0".to_owned()),
+            ]),
             machine: BTreeMap::from([("cores".to_owned(), "2".to_owned())]),
             phases_us: [2_000_000, 10_000_000, 30_000_000],
             groups: groups.collect(),
@@ -61,9 +65,26 @@ impl Sample {
         };
         Self { events: Vec::new() }
             .at(-2_000, Event::RunStarted(Box::new(run)))
-            .at(-2_000, RunEvent::Criteria(Criteria { is_built_in_code: true, ..Criteria::default() }).into_event())
-            .at(-2_000, Event::PhaseStarted { phase: Phase::Warmup })
-            .at(0, Event::PhaseStarted { phase: Phase::Steady })
+            .at(
+                -2_000,
+                RunEvent::Criteria(Criteria {
+                    is_built_in_code: true,
+                    ..Criteria::default()
+                })
+                .into_event(),
+            )
+            .at(
+                -2_000,
+                Event::PhaseStarted {
+                    phase: Phase::Warmup,
+                },
+            )
+            .at(
+                0,
+                Event::PhaseStarted {
+                    phase: Phase::Steady,
+                },
+            )
     }
 
     /// The client `steady` reports these in each of the seconds.
@@ -71,7 +92,13 @@ impl Sample {
         for second in seconds {
             let mut all = Observations::default();
             for (signal, node, count, ms, text) in signals {
-                all.add(signal.clone(), Some(BrokerId(*node)), *count, Duration::from_millis(*ms), || (*text).to_owned());
+                all.add(
+                    signal.clone(),
+                    Some(BrokerId(*node)),
+                    *count,
+                    Duration::from_millis(*ms),
+                    || (*text).to_owned(),
+                );
             }
             if let Some(evidence) = all.take(Source::Client("steady".to_owned()), second) {
                 self = self.at((second + 1) * 1000, evidence.into_event());
@@ -81,7 +108,11 @@ impl Sample {
     }
 
     pub(crate) fn at(mut self, time_ms: i64, event: Event) -> Self {
-        self.events.push(TimedEvent { time_us: time_ms * 1000, worker: 0, event });
+        self.events.push(TimedEvent {
+            time_us: time_ms * 1000,
+            worker: 0,
+            event,
+        });
         self
     }
 
@@ -96,7 +127,9 @@ impl Sample {
     }
 
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
-        let Event::RunStarted(run) = &mut self.events[0].event else { panic!("the first event is RunStarted") };
+        let Event::RunStarted(run) = &mut self.events[0].event else {
+            panic!("the first event is RunStarted")
+        };
         change(run);
         self
     }
@@ -104,16 +137,38 @@ impl Sample {
     pub(crate) fn expect(self, metric: &str, comparison: &str, value: f64) -> Self {
         let metric = metric.to_owned();
         let comparison = comparison.to_owned();
-        self.at(-2_000, Event::Expected { metric, group: None, window: None, except: Vec::new(), comparison, value })
+        self.at(
+            -2_000,
+            Event::Expected {
+                metric,
+                group: None,
+                window: None,
+                except: Vec::new(),
+                comparison,
+                value,
+            },
+        )
     }
 
     /// A top-level step that is acknowledged after 100 ms and observed after 200 ms.
     pub(crate) fn step(self, step: u32, action: &str, target: &str, at_ms: i64) -> Self {
-        self.child(step, None, None, action, target, at_ms).done(step, at_ms + 100, StepOutcome::Done)
+        self.child(step, None, None, action, target, at_ms).done(
+            step,
+            at_ms + 100,
+            StepOutcome::Done,
+        )
     }
 
     /// The request of a step; a container stays open until [`Self::done`].
-    pub(crate) fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
+    pub(crate) fn child(
+        self,
+        step: u32,
+        parent: Option<u32>,
+        round: Option<u32>,
+        action: &str,
+        target: &str,
+        at_ms: i64,
+    ) -> Self {
         let (effect, subject) = super::migrate::step(action, target);
         let event = Event::StepRequested {
             effect,
@@ -132,8 +187,21 @@ impl Sample {
     pub(crate) fn done(self, step: u32, at_ms: i64, outcome: StepOutcome) -> Self {
         let step = StepNumber(step);
         self.at(at_ms, Event::StepAcknowledged { step })
-            .at(at_ms + 100, Event::StepObserved { step, detail: "seen".to_owned() })
-            .at(at_ms + 100, Event::StepFinished { step, outcome, detail: String::new() })
+            .at(
+                at_ms + 100,
+                Event::StepObserved {
+                    step,
+                    detail: "seen".to_owned(),
+                },
+            )
+            .at(
+                at_ms + 100,
+                Event::StepFinished {
+                    step,
+                    outcome,
+                    detail: String::new(),
+                },
+            )
     }
 
     /// Producers `0..producers` use partitions `0..partitions` from -1 s on.
@@ -180,7 +248,12 @@ impl Sample {
         self
     }
 
-    pub(crate) fn second(self, group: &str, second: i64, change: impl FnOnce(&mut GroupSecond)) -> Self {
+    pub(crate) fn second(
+        self,
+        group: &str,
+        second: i64,
+        change: impl FnOnce(&mut GroupSecond),
+    ) -> Self {
         // Cached, because histograms are slow in debug builds.
         static LATENCY: OnceLock<String> = OnceLock::new();
         let latency = LATENCY.get_or_init(|| {
@@ -192,7 +265,13 @@ impl Sample {
         let mut metrics = GroupSecond {
             group: group.to_owned(),
             second,
-            counts: Totals { due: 100, sent: 100, ok: 100, failed: 0, indeterminate: 0 },
+            counts: Totals {
+                due: 100,
+                sent: 100,
+                ok: 100,
+                failed: 0,
+                indeterminate: 0,
+            },
             blocked_metadata: Some(0),
             blocked_memory: Some(0),
             buffer_free_bytes: Some(33_554_432),
@@ -215,7 +294,8 @@ impl Sample {
         self.at((second + 1) * 1000, Event::Second(Box::new(metrics)))
     }
 
-    /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a 400-byte response in 5 ms.
+    /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a
+    /// 400-byte response in 5 ms.
     pub(crate) fn metadata_second(self, group: &str, second: i64, requests: u32) -> Self {
         let mut round_trip = LatencyHistogram::new();
         round_trip.record_n(5_000, requests);
@@ -224,13 +304,26 @@ impl Sample {
             metrics.metadata_requests = Some(BTreeMap::from([("disconnect".to_owned(), count)]));
             metrics.metadata_request_bytes = Some(40 * count);
             metrics.metadata_response_bytes = Some(400 * count);
-            metrics.put_histogram("metadata_round_trip", &round_trip).unwrap();
+            metrics
+                .put_histogram("metadata_round_trip", &round_trip)
+                .unwrap();
         })
     }
 
-    /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful requests, before `change` is applied.
-    pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
-        let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
+    /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful
+    /// requests, before `change` is applied.
+    pub(crate) fn requesters(
+        mut self,
+        group: &str,
+        from: i64,
+        until: i64,
+        change: impl Fn(&mut RequesterSecond),
+    ) -> Self {
+        let info = RequesterInfo {
+            name: group.to_owned(),
+            requesters: 20,
+            list: "all".to_owned(),
+        };
         self = self.started(|run| run.requesters.push(info));
         let mut times = LatencyHistogram::new();
         times.record_n(4_000, 99);
@@ -252,14 +345,27 @@ impl Sample {
             };
             metrics.put_times(&times, &times).unwrap();
             change(&mut metrics);
-            self = self.at((second + 1) * 1000, Event::RequesterSecond(Box::new(metrics)));
+            self = self.at(
+                (second + 1) * 1000,
+                Event::RequesterSecond(Box::new(metrics)),
+            );
         }
         self
     }
 
-    /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp, before `change` is applied.
-    pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
-        let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
+    /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp,
+    /// before `change` is applied.
+    pub(crate) fn consumer(
+        mut self,
+        group: &str,
+        from: i64,
+        until: i64,
+        change: impl Fn(&mut ConsumerSecond),
+    ) -> Self {
+        let info = ConsumerInfo {
+            name: group.to_owned(),
+            topics: vec!["orders".to_owned()],
+        };
         self = self.started(|run| run.consumers.push(info));
         let mut times = LatencyHistogram::new();
         times.record_n(4_000, 98);
@@ -267,11 +373,21 @@ impl Sample {
         for second in from..until {
             let group = group.to_owned();
             let behind = Some(5);
-            let mut metrics =
-                ConsumerSecond { group, second, records: 100, undated: 1, bytes: 20_000, behind, ..ConsumerSecond::default() };
+            let mut metrics = ConsumerSecond {
+                group,
+                second,
+                records: 100,
+                undated: 1,
+                bytes: 20_000,
+                behind,
+                ..ConsumerSecond::default()
+            };
             metrics.put_times(&times).unwrap();
             change(&mut metrics);
-            self = self.at((second + 1) * 1000, Event::ConsumerSecond(Box::new(metrics)));
+            self = self.at(
+                (second + 1) * 1000,
+                Event::ConsumerSecond(Box::new(metrics)),
+            );
         }
         self
     }
@@ -292,15 +408,33 @@ impl Sample {
     }
 
     /// A second of a generator with nothing due.
-    pub(crate) fn generator_second(self, second: i64, change: impl FnOnce(&mut GeneratorSecond)) -> Self {
-        let mut metrics = GeneratorSecond { second, ..GeneratorSecond::default() };
+    pub(crate) fn generator_second(
+        self,
+        second: i64,
+        change: impl FnOnce(&mut GeneratorSecond),
+    ) -> Self {
+        let mut metrics = GeneratorSecond {
+            second,
+            ..GeneratorSecond::default()
+        };
         change(&mut metrics);
         self.at((second + 1) * 1000, Event::Generator(Box::new(metrics)))
     }
 
     /// One second of a node, with every value unknown unless `change` sets it.
-    pub(crate) fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
-        let mut broker = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
+    pub(crate) fn broker(
+        self,
+        node: i32,
+        second: i64,
+        change: impl FnOnce(&mut BrokerSecond),
+    ) -> Self {
+        let mut broker = BrokerSecond {
+            second,
+            node: BrokerId(node),
+            state: None,
+            usage: None,
+            led: None,
+        };
         change(&mut broker);
         self.at((second + 1) * 1000, Event::Broker(Box::new(broker)))
     }
@@ -324,12 +458,24 @@ impl Sample {
     }
 
     /// A producer's final totals: records by outcome and Metadata requests by reason.
-    pub(crate) fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
+    pub(crate) fn totals(
+        self,
+        group: &str,
+        producer: u32,
+        totals: Totals,
+        requests: &[(&str, u64)],
+        partitions: u32,
+    ) -> Self {
         let event = Event::ProducerTotals {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
             totals,
-            metadata_requests: Some(requests.iter().map(|(reason, count)| ((*reason).to_owned(), *count)).collect()),
+            metadata_requests: Some(
+                requests
+                    .iter()
+                    .map(|(reason, count)| ((*reason).to_owned(), *count))
+                    .collect(),
+            ),
             blocked_metadata_us: Some(0),
             blocked_memory_us: Some(0),
             cached_partitions: Some(BTreeMap::from([("orders".to_owned(), partitions)])),
@@ -339,6 +485,12 @@ impl Sample {
 
     pub(crate) fn end(self, at_ms: i64) -> Self {
         self.at(at_ms, Event::PhaseStarted { phase: Phase::End })
-            .at(at_ms, Event::RunEnded { interrupted: None, cause: Default::default() })
+            .at(
+                at_ms,
+                Event::RunEnded {
+                    interrupted: None,
+                    cause: Default::default(),
+                },
+            )
     }
 }

@@ -18,7 +18,10 @@ use crate::record::run::RunStarted;
 const PAGE: &str = "bench.html";
 
 type Latency = fn(&LoadTest) -> Option<Quantiles>;
-const LATENCIES: [(&str, Latency); 2] = [("Produce", |test| test.latency), ("End to end", |test| test.end_to_end)];
+const LATENCIES: [(&str, Latency); 2] = [
+    ("Produce", |test| test.latency),
+    ("End to end", |test| test.end_to_end),
+];
 
 pub(crate) struct Report<'a> {
     pub(crate) bench: &'a Bench,
@@ -40,7 +43,11 @@ fn p99_us(run: &BenchRun, latency: Latency) -> Option<u64> {
 fn p99_spread_us(runs: &[&BenchRun], latency: Latency) -> Option<[u64; 3]> {
     let mut all = Vec::from_iter(runs.iter().filter_map(|run| p99_us(run, latency)));
     all.sort_unstable();
-    Some([*all.first()?, all[(all.len() - 1) / 2].midpoint(all[all.len() / 2]), *all.last()?])
+    Some([
+        *all.first()?,
+        all[(all.len() - 1) / 2].midpoint(all[all.len() / 2]),
+        *all.last()?,
+    ])
 }
 
 fn capacity_json(capacity: &Capacity<'_>) -> Option<Value> {
@@ -56,15 +63,30 @@ fn capacity_json(capacity: &Capacity<'_>) -> Option<Value> {
 impl<'a> Report<'a> {
     /// The latency curves that were measured, each with the name of its settings.
     fn latency_curves(&self) -> Vec<(&'static str, Vec<Level<'_, 'a>>)> {
-        let both = [("tuned settings", self.results.tuned_levels()), ("your settings", self.results.starting().levels().collect())];
-        both.into_iter().filter(|(_, levels)| !levels.is_empty()).collect()
+        let both = [
+            ("tuned settings", self.results.tuned_levels()),
+            ("your settings", self.results.starting().levels().collect()),
+        ];
+        both.into_iter()
+            .filter(|(_, levels)| !levels.is_empty())
+            .collect()
     }
 
     pub(crate) fn json(&self) -> String {
-        let Self { bench, results, first, warnings, .. } = self;
+        let Self {
+            bench,
+            results,
+            first,
+            warnings,
+            ..
+        } = self;
         let level = |(percent, runs): Level<'_, '_>| {
             let spreads = LATENCIES.map(|(_, latency)| p99_spread_us(runs, latency));
-            let [produce, end_to_end] = spreads.map(|spread| spread.map(|[low, median, high]| (median, [low, high])).unzip());
+            let [produce, end_to_end] = spreads.map(|spread| {
+                spread
+                    .map(|[low, median, high]| (median, [low, high]))
+                    .unzip()
+            });
             json!({
                 "percent": percent,
                 "rate": runs[0].variation.rate,
@@ -113,11 +135,31 @@ mod tests {
 
     #[test]
     fn a_spread_has_the_median_and_the_range_of_the_runs_with_enough_records() {
-        let runs = [(900, 5_000), (100, 5_000), (7_000, 3), (200, 5_000), (400, 5_000)].map(|(p99_us, count)| {
-            let latency = Some(Quantiles { count, p99_us, ..Quantiles::default() });
-            BenchRun { load_test: Some(LoadTest { latency, ..LoadTest::default() }), ..BenchRun::new(String::new(), Variation::PLAN) }
+        let runs = [
+            (900, 5_000),
+            (100, 5_000),
+            (7_000, 3),
+            (200, 5_000),
+            (400, 5_000),
+        ]
+        .map(|(p99_us, count)| {
+            let latency = Some(Quantiles {
+                count,
+                p99_us,
+                ..Quantiles::default()
+            });
+            BenchRun {
+                load_test: Some(LoadTest {
+                    latency,
+                    ..LoadTest::default()
+                }),
+                ..BenchRun::new(String::new(), Variation::PLAN)
+            }
         });
         let spread = |count: usize| p99_spread_us(&runs.each_ref()[..count], LATENCIES[0].1);
-        assert_eq!([0, 4, 5].map(spread), [None, Some([100, 200, 900]), Some([100, 300, 900])]);
+        assert_eq!(
+            [0, 4, 5].map(spread),
+            [None, Some([100, 200, 900]), Some([100, 300, 900])]
+        );
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
-use crate::analyze::bench::{BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Goal, Level, Purpose, describe_changes};
+use crate::analyze::bench::{
+    BenchRun, Capacity, CatchUp, DEFAULT_BATCH_BYTES, Goal, Level, Purpose, describe_changes,
+};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped, listed, span_us};
 use crate::ordering::Tree;
@@ -16,7 +18,11 @@ use crate::report::text::style::Style;
 pub(super) const AT_LEAST: &str = "at least ";
 
 fn row(label: &'static str, text: String, is_alarming: bool) -> HeadlineRow {
-    HeadlineRow { label, text, is_alarming }
+    HeadlineRow {
+        label,
+        text,
+        is_alarming,
+    }
 }
 
 fn throughput(rate: f64, test: &LoadTest) -> String {
@@ -28,64 +34,133 @@ fn whole(rate: f64) -> String {
 }
 
 fn range([low, high]: [String; 2]) -> String {
-    if low == high { low } else { format!("{low} to {high}") }
+    if low == high {
+        low
+    } else {
+        format!("{low} to {high}")
+    }
 }
 
-fn catch_up(CatchUp { down_ms, duration_ms, written_per_second }: CatchUp) -> HeadlineRow {
+fn catch_up(
+    CatchUp {
+        down_ms,
+        duration_ms,
+        written_per_second,
+    }: CatchUp,
+) -> HeadlineRow {
     let down = span_us(1_000 * down_ms.unsigned_abs());
     let mut text = match duration_ms {
-        Some(ms) => format!("{} from its start until it was in sync, after {down} down", span_us(1_000 * ms.unsigned_abs())),
+        Some(ms) => format!(
+            "{} from its start until it was in sync, after {down} down",
+            span_us(1_000 * ms.unsigned_abs())
+        ),
         None => format!("it was not in sync when the wait ended, after {down} down"),
     };
-    text.extend(written_per_second.map(|rate| format!("; {} records/s were written meanwhile", whole(rate))));
+    text.extend(
+        written_per_second
+            .map(|rate| format!("; {} records/s were written meanwhile", whole(rate))),
+    );
     row("Catch-up", text, duration_ms.is_none())
 }
 
 /// The load, and the median and range of each p99.
 pub(super) fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
-    let [produce, end_to_end] = LATENCIES.map(|(_, latency)| match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
-        Some([_, median, _]) if runs.len() == 1 => format!("{median} (one run)"),
-        Some([low, median, high]) => format!("{median} ({})", range([low, high])),
-        None => "unknown".to_owned(),
+    let [produce, end_to_end] = LATENCIES.map(|(_, latency)| {
+        match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
+            Some([_, median, _]) if runs.len() == 1 => format!("{median} (one run)"),
+            Some([low, median, high]) => format!("{median} ({})", range([low, high])),
+            None => "unknown".to_owned(),
+        }
     });
-    [format!("{}/s ({percent} %)", grouped(runs[0].variation.rate.unwrap_or(0))), produce, end_to_end]
+    [
+        format!(
+            "{}/s ({percent} %)",
+            grouped(runs[0].variation.rate.unwrap_or(0))
+        ),
+        produce,
+        end_to_end,
+    ]
 }
 
 impl Report<'_> {
     /// `lead` comes before the rate.
-    fn capacity(&self, label: &'static str, lead: &str, capacity: &Capacity<'_>) -> Option<HeadlineRow> {
+    fn capacity(
+        &self,
+        label: &'static str,
+        lead: &str,
+        capacity: &Capacity<'_>,
+    ) -> Option<HeadlineRow> {
         let latest = capacity.maxima.last()?;
         let maximum = range(capacity.maximum()?.map(whole));
         let spread = format!("{maximum} in {}", counted(capacity.maxima.len(), "run"));
         if self.bench.goal == Goal::Limit {
             let rate = throughput(latest.records_per_second()?, latest);
-            return Some(row(label, format!("{lead}{rate} at the maximum rate for {:.0} s; {spread}", latest.seconds), false));
+            return Some(row(
+                label,
+                format!(
+                    "{lead}{rate} at the maximum rate for {:.0} s; {spread}",
+                    latest.seconds
+                ),
+                false,
+            ));
         }
         let mut text = match &capacity.held {
-            Some(held) => format!("{lead}{}, held for {} s", throughput(held.rate as f64, latest), held.seconds),
+            Some(held) => format!(
+                "{lead}{}, held for {} s",
+                throughput(held.rate as f64, latest),
+                held.seconds
+            ),
             None => "no rate was held".to_owned(),
         };
-        let p99_us = capacity.held.as_ref().and_then(|held| p99_spread_us(&held.runs, LATENCIES[0].1));
-        text.extend(p99_us.map(|[low, _, high]| format!(" with a p99 of {}", range([low, high].map(span_us)))));
-        text.extend(capacity.failed.map(|failed| format!("; {} was not sustained", grouped(failed))));
+        let p99_us = capacity
+            .held
+            .as_ref()
+            .and_then(|held| p99_spread_us(&held.runs, LATENCIES[0].1));
+        text.extend(
+            p99_us.map(|[low, _, high]| {
+                format!(" with a p99 of {}", range([low, high].map(span_us)))
+            }),
+        );
+        text.extend(
+            capacity
+                .failed
+                .map(|failed| format!("; {} was not sustained", grouped(failed))),
+        );
         // Throttled clients can get less than their quota.
-        let overloaded = if latest.is_throttled { "throttled clients got" } else { "the maximum was" };
-        Some(row(label, format!("{text}; {overloaded} {spread}"), capacity.held.is_none()))
+        let overloaded = if latest.is_throttled {
+            "throttled clients got"
+        } else {
+            "the maximum was"
+        };
+        Some(row(
+            label,
+            format!("{text}; {overloaded} {spread}"),
+            capacity.held.is_none(),
+        ))
     }
 
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
         let results = &self.results;
         let changes = &self.results.cluster.changes;
-        let mut rows = Vec::from_iter(self.capacity("Cluster", if results.is_lower_bound() { AT_LEAST } else { "" }, &results.cluster));
+        let mut rows = Vec::from_iter(self.capacity(
+            "Cluster",
+            if results.is_lower_bound() {
+                AT_LEAST
+            } else {
+                ""
+            },
+            &results.cluster,
+        ));
         if !changes.is_empty() {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
         } else if !rows.is_empty() {
-            let was_tried = self
-                .bench
-                .runs
-                .iter()
-                .any(|run| self.bench.tunings.iter().any(|tuning| run.variation.purpose == Purpose::Trial(tuning.kind)));
+            let was_tried = self.bench.runs.iter().any(|run| {
+                self.bench
+                    .tunings
+                    .iter()
+                    .any(|tuning| run.variation.purpose == Purpose::Trial(tuning.kind))
+            });
             let why = match (was_tried, results.dropped.is_empty()) {
                 (false, _) => "no other client setting was tried",
                 (true, true) => "no other client setting was clearly faster",
@@ -96,29 +171,51 @@ impl Report<'_> {
         rows.extend(results.burst.map(|burst| {
             let rate = whole(burst.records_per_second);
             let end = burst.end_ms / 1_000;
-            row("Burst", format!("up to {rate} records/s at first, until {end} s after the start"), false)
+            row(
+                "Burst",
+                format!("up to {rate} records/s at first, until {end} s after the start"),
+                false,
+            )
         }));
         if let Some(broker) = self.bench.broker_down {
-            rows.extend(self.capacity("Broker down", &format!("without broker {broker}, "), &results.without_broker));
-            let unknown = results.without_broker.held.as_ref().map(|_| row("Catch-up", "unknown".to_owned(), true));
+            rows.extend(self.capacity(
+                "Broker down",
+                &format!("without broker {broker}, "),
+                &results.without_broker,
+            ));
+            let unknown = results
+                .without_broker
+                .held
+                .as_ref()
+                .map(|_| row("Catch-up", "unknown".to_owned(), true));
             rows.extend(results.catch_up().map(catch_up).or(unknown));
         }
-        // A problem and the warning of a dropped trial have their errors in them. What fails when an overloaded run ends is no result.
-        let is_other =
-            |run: &&BenchRun| !matches!(run.variation.purpose, Purpose::Trial(_)) && results.unusable.is_none_or(|of| of.run != run.run);
+        // A problem and the warning of a dropped trial have their errors in them. What fails when
+        // an overloaded run ends is no result.
+        let is_other = |run: &&BenchRun| {
+            !matches!(run.variation.purpose, Purpose::Trial(_))
+                && results.unusable.is_none_or(|of| of.run != run.run)
+        };
         let of_run = |run: &BenchRun| {
             // Connections to a stopped broker are expected to fail.
-            let test = run
-                .load_test
-                .as_ref()
-                .filter(|test| test.unacknowledged > 0 || !matches!(run.variation.purpose, Purpose::BrokerDown(_)))?;
-            Some(format!("{}: {}", run.variation.describe(), test.errors.as_ref()?))
+            let test = run.load_test.as_ref().filter(|test| {
+                test.unacknowledged > 0 || !matches!(run.variation.purpose, Purpose::BrokerDown(_))
+            })?;
+            Some(format!(
+                "{}: {}",
+                run.variation.describe(),
+                test.errors.as_ref()?
+            ))
         };
         let mut errors = self.bench.runs.iter().filter(is_other).filter_map(of_run);
         rows.extend(errors.next().map(|errors| row("Errors", errors, true)));
         rows.extend(results.unusable.map(|run| {
             let problem = run.why_unusable();
-            row("Problem", format!("{}: {problem}", run.variation.describe()), true)
+            row(
+                "Problem",
+                format!("{}: {problem}", run.variation.describe()),
+                true,
+            )
         }));
         rows
     }
@@ -128,9 +225,17 @@ impl Report<'_> {
             Some(run) if self.bench.goal == Goal::Run => Self::rows_of_run(run),
             _ => self.rows_of_search(),
         };
-        let lost = self.bench.runs.iter().filter_map(|run| run.load_test.as_ref()).flat_map(|test| &test.lost_brokers);
+        let lost = self
+            .bench
+            .runs
+            .iter()
+            .filter_map(|run| run.load_test.as_ref())
+            .flat_map(|test| &test.lost_brokers);
         let lost = Vec::from_iter(BTreeSet::of(lost.map(|lost| lost.broker)));
-        if let Some(rate) = rows.iter_mut().find(|row| !lost.is_empty() && ["Cluster", "Throughput"].contains(&row.label)) {
+        if let Some(rate) = rows
+            .iter_mut()
+            .find(|row| !lost.is_empty() && ["Cluster", "Throughput"].contains(&row.label))
+        {
             rate.text += &format!("; broker {} failed during the benchmark", listed(&lost));
             rate.is_alarming = true;
         }
@@ -142,43 +247,91 @@ impl Report<'_> {
 
     fn rows_of_run(run: &BenchRun) -> Vec<HeadlineRow> {
         let mut rows = Vec::new();
-        if let Some(test) = run.load_test.as_ref().filter(|test| test.written_per_second.is_some()) {
-            let rates = [(test.written_per_second, "written"), (test.read_per_second, "read")];
-            let rates = Vec::from_iter(rates.into_iter().filter_map(|(rate, verb)| Some(format!("{} {verb}", throughput(rate?, test)))));
+        if let Some(test) = run
+            .load_test
+            .as_ref()
+            .filter(|test| test.written_per_second.is_some())
+        {
+            let rates = [
+                (test.written_per_second, "written"),
+                (test.read_per_second, "read"),
+            ];
+            let rates =
+                Vec::from_iter(rates.into_iter().filter_map(|(rate, verb)| {
+                    Some(format!("{} {verb}", throughput(rate?, test)))
+                }));
             rows.push(row("Throughput", rates.join(", "), false));
-            let remark = if test.limit.is_some() { ", with the wait in the clients' queues" } else { "" };
-            rows.extend(LATENCIES.into_iter().filter_map(|(label, of)| Some(row(label, traffic::distribution(of(test)?) + remark, false))));
-            let label = if test.limit.is_some() { "Overload" } else { "Shortfall" };
+            let remark = if test.limit.is_some() {
+                ", with the wait in the clients' queues"
+            } else {
+                ""
+            };
+            rows.extend(LATENCIES.into_iter().filter_map(|(label, of)| {
+                Some(row(label, traffic::distribution(of(test)?) + remark, false))
+            }));
+            let label = if test.limit.is_some() {
+                "Overload"
+            } else {
+                "Shortfall"
+            };
             rows.extend(test.describe_shortfall().map(|text| row(label, text, true)));
         }
         rows.extend(run.backlogs.iter().map(traffic::backlog));
-        let problem = run.problem.clone().map(|problem| row("Problem", problem, true));
+        let problem = run
+            .problem
+            .clone()
+            .map(|problem| row("Problem", problem, true));
         rows.extend(problem.or_else(|| Some(row("Errors", run.errors.clone()?, true))));
         rows
     }
 
     /// What to do if chaos was the limit.
     pub(super) fn workers_advice(&self) -> Option<String> {
-        let is_own = matches!(self.results.limit.as_ref()?.kind, LimitKind::Generator | LimitKind::MachineCpu);
+        let is_own = matches!(
+            self.results.limit.as_ref()?.kind,
+            LimitKind::Generator | LimitKind::MachineCpu
+        );
         let more = counted(self.workers as usize, "worker");
         let all = 2 * self.workers;
         // Workers run no Java clients.
         let can_divide = self.first.groups.iter().all(|group| group.engine != "java");
-        (is_own && can_divide && self.bench.goal != Goal::Run)
-            .then(|| format!("To try twice the load, add {more} on CPUs that no broker uses: --workers {all}, with twice the --producers."))
+        (is_own && can_divide && self.bench.goal != Goal::Run).then(|| {
+            format!(
+                "To try twice the load, add {more} on CPUs that no broker uses: --workers {all}, \
+                 with twice the --producers."
+            )
+        })
     }
 
     pub(super) fn all_warnings(&self) -> Vec<String> {
         let bench = self.bench;
         let results = &self.results;
         let mut warnings = Vec::from_iter(self.first.unapplied.iter().map(Unapplied::summary));
-        let levels = || results.tuned_levels().into_iter().chain(results.starting().levels());
-        let shown = || levels().flat_map(|(_, runs)| runs).copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
+        let levels = || {
+            results
+                .tuned_levels()
+                .into_iter()
+                .chain(results.starting().levels())
+        };
+        let shown = || {
+            levels()
+                .flat_map(|(_, runs)| runs)
+                .copied()
+                .chain(bench.runs.first().filter(|_| bench.goal == Goal::Run))
+        };
         for (text, runs) in [
-            ("the load generator sent late, which the latency includes", Vec::from_iter(shown().filter(|run| run.is_late))),
             (
-                "the clients were still catching up from the warm-up, which raises the throughput and the latency",
-                Vec::from_iter(shown().filter(|run| run.load_test.as_ref().is_some_and(|test| test.is_catching_up))),
+                "the load generator sent late, which the latency includes",
+                Vec::from_iter(shown().filter(|run| run.is_late)),
+            ),
+            (
+                "the clients were still catching up from the warm-up, which raises the throughput \
+                 and the latency",
+                Vec::from_iter(shown().filter(|run| {
+                    run.load_test
+                        .as_ref()
+                        .is_some_and(|test| test.is_catching_up)
+                })),
             ),
         ] {
             let mut loads = Vec::from_iter(runs.iter().map(|run| run.variation.describe()));
@@ -188,60 +341,138 @@ impl Report<'_> {
             }
         }
         warnings.extend_from_slice(&results.dropped);
-        if let Some(test) = bench.runs.first().and_then(|run| run.load_test.as_ref()).filter(|test| test.errors.is_some())
+        if let Some(test) = bench
+            .runs
+            .first()
+            .and_then(|run| run.load_test.as_ref())
+            .filter(|test| test.errors.is_some())
             && let Some((property, limit @ ..DEFAULT_BATCH_BYTES)) = test.allowed.batch_bytes
         {
             warnings.push(format!(
-                "the topic's {property} is below the default batch size; use -X batch.size={limit}, and smaller records than that"
+                "the topic's {property} is below the default batch size; use -X \
+                 batch.size={limit}, and smaller records than that"
             ));
         }
-        if let waited_ms @ 1.. = bench.runs.iter().map(|run| run.controller_wait_ms).sum::<u64>() {
+        if let waited_ms @ 1.. = bench
+            .runs
+            .iter()
+            .map(|run| run.controller_wait_ms)
+            .sum::<u64>()
+        {
             warnings.push(format!(
-                "the creation of topics waited {} for the quota controller_mutation_rate; to create fewer partitions, use --partitions or --topic",
+                "the creation of topics waited {} for the quota controller_mutation_rate; to \
+                 create fewer partitions, use --partitions or --topic",
                 span_us(1_000 * waited_ms)
             ));
         }
-        if let Some(test) = bench.runs.iter().rfind(|run| run.variation.names_limit).and_then(|run| run.load_test.as_ref()) {
-            let missing = self.scraped.iter().filter(|broker| !test.brokers_with_metrics.contains(broker));
-            warnings.extend(
-                missing.map(|broker| format!("the metrics of broker {broker} are unknown: its endpoint did not respond twice under load")),
-            );
+        if let Some(test) = bench
+            .runs
+            .iter()
+            .rfind(|run| run.variation.names_limit)
+            .and_then(|run| run.load_test.as_ref())
+        {
+            let missing = self
+                .scraped
+                .iter()
+                .filter(|broker| !test.brokers_with_metrics.contains(broker));
+            warnings.extend(missing.map(|broker| {
+                format!(
+                    "the metrics of broker {broker} are unknown: its endpoint did not respond \
+                     twice under load"
+                )
+            }));
         }
-        let is_cut_short = results.cluster.held.as_ref().is_some_and(|held| held.is_cut_short);
-        let is_unmeasured = bench.runs.iter().any(BenchRun::is_too_short) || results.unusable.is_some_and(|run| run.load_test.is_none());
+        let is_cut_short = results
+            .cluster
+            .held
+            .as_ref()
+            .is_some_and(|held| held.is_cut_short);
+        let is_unmeasured = bench.runs.iter().any(BenchRun::is_too_short)
+            || results.unusable.is_some_and(|run| run.load_test.is_none());
         if let Some(records) = bench.record_limit
             && (is_cut_short || is_unmeasured)
         {
-            warnings.push(format!("the brokers' free disk space limits each run to {} records", grouped(records)));
+            warnings.push(format!(
+                "the brokers' free disk space limits each run to {} records",
+                grouped(records)
+            ));
         }
-        let pauses = bench.runs.iter().zip(bench.runs.iter().skip(1)).filter(|(before, run)| {
-            let is_planned = before.variation.names_limit || !run.variation.pause.is_zero();
-            let is_search = !matches!(run.variation.purpose, Purpose::Level(_) | Purpose::TunedLevel(_) | Purpose::BrokerDown(_));
-            is_search && !is_planned && !run.is_continuous && run.run.is_some()
-        });
+        let pauses = bench
+            .runs
+            .iter()
+            .zip(bench.runs.iter().skip(1))
+            .filter(|(before, run)| {
+                let is_planned = before.variation.names_limit || !run.variation.pause.is_zero();
+                let is_search = !matches!(
+                    run.variation.purpose,
+                    Purpose::Level(_) | Purpose::TunedLevel(_) | Purpose::BrokerDown(_)
+                );
+                is_search && !is_planned && !run.is_continuous && run.run.is_some()
+            });
         let others = [
-            (is_cut_short, "the rate was held for less than the planned time, because the load had to pause between two runs"),
-            (pauses.count() > 0, "the load paused between runs, so burst credit could recover"),
-            (results.is_still_rising, "the rate was still rising when the trials ended; start from higher settings to go further"),
+            (
+                is_cut_short,
+                "the rate was held for less than the planned time, because the load had to pause \
+                 between two runs",
+            ),
+            (
+                pauses.count() > 0,
+                "the load paused between runs, so burst credit could recover",
+            ),
+            (
+                results.is_still_rising,
+                "the rate was still rising when the trials ended; start from higher settings to \
+                 go further",
+            ),
             (results.next.is_some(), "the benchmark is incomplete"),
         ];
-        warnings.extend(others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()));
+        warnings.extend(
+            others
+                .into_iter()
+                .filter(|(applies, _)| *applies)
+                .map(|(_, text)| text.to_owned()),
+        );
         warnings
     }
 
     pub(crate) fn text(&self, folder: &Path, style: Style) -> String {
-        let mut lines = vec![style.heading(&format!("{}  {}", self.bench.plan, self.first.cluster().unwrap_or_default()))];
+        let mut lines = vec![style.heading(&format!(
+            "{}  {}",
+            self.bench.plan,
+            self.first.cluster().unwrap_or_default()
+        ))];
         for row in self.rows() {
-            lines.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
+            lines.extend(labelled(row.label, &row.text).map(|line| {
+                if row.is_alarming {
+                    style.bad(&line)
+                } else {
+                    line
+                }
+            }));
         }
         lines.extend(self.results.limit.iter().flat_map(limit_lines));
-        lines.extend(self.workers_advice().iter().flat_map(|advice| labelled("Workers", advice)));
+        lines.extend(
+            self.workers_advice()
+                .iter()
+                .flat_map(|advice| labelled("Workers", advice)),
+        );
         for (settings, levels) in self.latency_curves() {
-            let head = ("Latency", [&format!("with {settings}"), "produce p99", "end-to-end p99"].map(str::to_owned));
-            let table = std::iter::once(head).chain(levels.into_iter().map(|level| ("", level_cells(level))));
-            lines.extend(table.map(|(label, [load, produce, end_to_end])| format!("{label:12}{load:21}{produce:31}{end_to_end}")));
+            let head = (
+                "Latency",
+                [&format!("with {settings}"), "produce p99", "end-to-end p99"].map(str::to_owned),
+            );
+            let table = std::iter::once(head)
+                .chain(levels.into_iter().map(|level| ("", level_cells(level))));
+            lines.extend(table.map(|(label, [load, produce, end_to_end])| {
+                format!("{label:12}{load:21}{produce:31}{end_to_end}")
+            }));
         }
-        lines.extend(self.all_warnings().iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)));
+        lines.extend(
+            self.all_warnings()
+                .iter()
+                .flat_map(|warning| labelled("Warning", warning))
+                .map(|line| style.warning(&line)),
+        );
         lines.push(format!("Report      {}", folder.join(PAGE).display()));
         lines.join("\n") + "\n"
     }

@@ -41,38 +41,61 @@ pub(super) struct MedianEstimate {
 /// # Errors
 /// If serialization fails.
 pub(crate) fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
-    Ok(serde_json::to_string_pretty(&CompareFile { findings, curve: curve(findings) })? + "\n")
+    Ok(serde_json::to_string_pretty(&CompareFile {
+        findings,
+        curve: curve(findings),
+    })? + "\n")
 }
 
 /// Each variant's cost and benefit.
 pub(super) fn curve(findings: &ComparisonFindings) -> Vec<CurvePoint<'_>> {
-    (0..findings.variants.len()).map(|variant| point(findings, variant)).collect()
+    (0..findings.variants.len())
+        .map(|variant| point(findings, variant))
+        .collect()
 }
 
 fn point(findings: &ComparisonFindings, variant: usize) -> CurvePoint<'_> {
-    let value = |metric: &str, window: &str| estimate(&findings.metric(metric, window)?.variants[variant]);
-    let rate =
-        findings.metric(LONG_RUN_RATE, "run").or_else(|| findings.metric("metadata-requests.per-second-per-1000-clients", "baseline"));
+    let value =
+        |metric: &str, window: &str| estimate(&findings.metric(metric, window)?.variants[variant]);
+    let rate = findings
+        .metric(LONG_RUN_RATE, "run")
+        .or_else(|| findings.metric("metadata-requests.per-second-per-1000-clients", "baseline"));
     CurvePoint {
         variant: &findings.variants[variant].name,
         settings: &findings.variants[variant].settings,
         seen_ms: value(propagation_metric(findings), "steps"),
         outage_ms: value("outage.max", "steps"),
-        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| estimate(&rate.variants[variant])),
+        metadata_requests_per_second_per_1000_clients: rate
+            .and_then(|rate| estimate(&rate.variants[variant])),
         broker_cpu_percent: value("broker.cpu-percent", "baseline"),
     }
 }
 
-/// The metric for the time to see a change. All variants must use the same one to form a curve. Partition growth takes precedence.
+/// The metric for the time to see a change. All variants must use the same one to form a curve.
+/// Partition growth takes precedence.
 fn propagation_metric(findings: &ComparisonFindings) -> &'static str {
     let is_known = |metric: &str| {
-        let matching = findings.metrics.iter().filter(|finding| finding.is_called(|name| name.metric == metric && name.window == "steps"));
-        matching.flat_map(|finding| &finding.variants).any(|variant| variant.median.is_some())
+        let matching = findings.metrics.iter().filter(|finding| {
+            finding.is_called(|name| name.metric == metric && name.window == "steps")
+        });
+        matching
+            .flat_map(|finding| &finding.variants)
+            .any(|variant| variant.median.is_some())
     };
-    ["growth.cached.max", "layer.client-cache.max"].into_iter().find(|metric| is_known(metric)).unwrap_or("growth.cached.max")
+    ["growth.cached.max", "layer.client-cache.max"]
+        .into_iter()
+        .find(|metric| is_known(metric))
+        .unwrap_or("growth.cached.max")
 }
 
 fn estimate(stats: &VariantMetric) -> Option<MedianEstimate> {
-    let [low, high] = [stats.interval.map(|interval| interval.low), stats.interval.map(|interval| interval.high)];
-    Some(MedianEstimate { median: stats.median?, low, high })
+    let [low, high] = [
+        stats.interval.map(|interval| interval.low),
+        stats.interval.map(|interval| interval.high),
+    ];
+    Some(MedianEstimate {
+        median: stats.median?,
+        low,
+        high,
+    })
 }

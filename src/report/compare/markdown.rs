@@ -10,12 +10,22 @@ pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: 
     let overview = Overview::of(findings, alerts);
     let paragraph = |text: &String| escape(text) + "\n";
     let mut blocks = vec![format!("### {}\n", escape(&overview.headline()))];
-    blocks.extend(overview.alerts.iter().map(|alert| format!("**{}**\n", escape(alert))));
+    blocks.extend(
+        overview
+            .alerts
+            .iter()
+            .map(|alert| format!("**{}**\n", escape(alert))),
+    );
     blocks.extend(overview.audit().iter().map(paragraph));
     blocks.extend(table(&overview.table(usize::MAX)));
     blocks.push(paragraph(&overview.sentence));
     blocks.extend(overview.notes.iter().map(paragraph));
-    blocks.extend(overview.warnings.iter().map(|warning| format!("> **Warning:** {}.\n", escape(warning))));
+    blocks.extend(
+        overview
+            .warnings
+            .iter()
+            .map(|warning| format!("> **Warning:** {}.\n", escape(warning))),
+    );
     if details {
         for titled in text::tables(findings) {
             blocks.push(format!("#### {}\n", titled.title));

@@ -7,31 +7,67 @@ use crate::analyze::compare::{Options, alerts, compare};
 use crate::analyze::findings::Verdict;
 
 fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunMetric {
-    let name = MetricName { metric: metric.to_owned(), group: None, window: window.to_owned() };
-    RunMetric { is_main: name.is_main(), name, unit, value, about: String::new() }
+    let name = MetricName {
+        metric: metric.to_owned(),
+        group: None,
+        window: window.to_owned(),
+    };
+    RunMetric {
+        is_main: name.is_main(),
+        name,
+        unit,
+        value,
+        about: String::new(),
+    }
 }
 
 /// A run with this outage and Metadata request rate.
 fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunMetrics {
     let metrics = vec![
         run_metric("outage.max", "steps", Unit::Ms, Some(outage_ms)),
-        run_metric("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
-        run_metric("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
+        run_metric(
+            "metadata-requests.per-second-per-1000-clients",
+            "baseline",
+            Unit::PerSecond,
+            requests,
+        ),
+        run_metric(
+            "latency.max",
+            "baseline",
+            Unit::Ms,
+            Some(40.0 + outage_ms / 1e6),
+        ),
     ];
-    RunMetrics { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunMetrics::sample(order, metrics) }
+    RunMetrics {
+        name: format!("{order:03}"),
+        plan_sha256: "aa".to_owned(),
+        ..RunMetrics::sample(order, metrics)
+    }
 }
 
-/// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold. One run of the second variant has no
-/// rate.
+/// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold.
+/// One run of the second variant has no rate.
 fn variants(runs: u32) -> Vec<VariantRuns> {
-    let outages = [9_000.0, 12_980.0, 9_040.0, 13_020.0, 9_010.0, 12_990.0, 9_020.0, 13_010.0];
+    let outages = [
+        9_000.0, 12_980.0, 9_040.0, 13_020.0, 9_010.0, 12_990.0, 9_020.0, 13_010.0,
+    ];
     let variant_runs = |name: &str, first: u32, requests: f64| {
         let at = |index: u32| {
-            let known = (first == 1 || index != 1).then_some(requests + f64::from(index % 3) / 10.0);
-            run(first + 2 * index, outages[(index + first) as usize % outages.len()], known)
+            let known =
+                (first == 1 || index != 1).then_some(requests + f64::from(index % 3) / 10.0);
+            run(
+                first + 2 * index,
+                outages[(index + first) as usize % outages.len()],
+                known,
+            )
         };
         let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
-        VariantRuns { name: name.to_owned(), settings, is_control: false, runs: (0..runs).map(at).collect() }
+        VariantRuns {
+            name: name.to_owned(),
+            settings,
+            is_control: false,
+            runs: (0..runs).map(at).collect(),
+        }
     };
     vec![variant_runs("5s", 1, 200.0), variant_runs("600s", 2, 2.0)]
 }
@@ -63,14 +99,23 @@ fn the_page_keeps_its_width_with_many_variants() {
     }
     let page = text::render(&compare(&many, Options::default()), &[], false);
     let widest = page.lines().map(|line| line.chars().count()).max();
-    assert!(widest.is_some_and(|widest| widest <= 140), "{widest:?}\n{page}");
-    assert!((0..6).all(|copy| page.contains(&format!("max-age={copy}00s"))), "{page}");
+    assert!(
+        widest.is_some_and(|widest| widest <= 140),
+        "{widest:?}\n{page}"
+    );
+    assert!(
+        (0..6).all(|copy| page.contains(&format!("max-age={copy}00s"))),
+        "{page}"
+    );
 }
 
 #[test]
 fn colour_is_only_where_it_is_allowed() {
     let findings = sample_findings(8);
-    assert!(!text::render(&findings, &[], false).contains('\u{1b}') && text::render(&findings, &[], true).contains('\u{1b}'));
+    assert!(
+        !text::render(&findings, &[], false).contains('\u{1b}')
+            && text::render(&findings, &[], true).contains('\u{1b}')
+    );
 }
 
 #[test]
@@ -79,14 +124,29 @@ fn tables_have_a_row_per_metric_and_variant() {
     let table = csv::compare_csv(&findings).unwrap();
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 1 + 3 * 2);
-    let header = "metric,group,window,unit,main,cell,metadata.max.age.ms,runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
+    let header = "metric,group,window,unit,main,cell,metadata.max.age.ms,runs,unknown,median,mean,\
+                  standard_deviation,min,max,low,high,interval_of,also,trend,drift";
     assert_eq!(rows[0], header);
-    assert_eq!(rows[1], "outage.max,,steps,ms,true,5s,5s,8,0,11010,11008.75,2128.799,9000,13020,9000,13020,median,,-1335.833,");
-    assert!(rows[4].starts_with("metadata-requests.per-second-per-1000-clients,,baseline,per second,true,600s,600s,7,1,2"), "{}", rows[4]);
+    assert_eq!(
+        rows[1],
+        "outage.max,,steps,ms,true,5s,5s,8,0,11010,11008.75,2128.799,9000,13020,9000,13020,median,\
+         ,-1335.833,"
+    );
+    assert!(
+        rows[4].starts_with(
+            "metadata-requests.per-second-per-1000-clients,,baseline,per \
+             second,true,600s,600s,7,1,2"
+        ),
+        "{}",
+        rows[4]
+    );
     let table = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 1 + 3);
-    assert!(rows[1].contains(",no-difference-shown,") && rows[2].ends_with(",difference,,,,,"), "{table}");
+    assert!(
+        rows[1].contains(",no-difference-shown,") && rows[2].ends_with(",difference,,,,,"),
+        "{table}"
+    );
 }
 
 #[test]
@@ -99,28 +159,76 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
     }
     let findings = compare(&variants, Options::default());
     let page = text::render(&findings, &[], false);
-    assert!(page.contains("outage.max (steps) has the same values as outage.max (kill)"), "{page}");
-    assert_eq!(csv::compare_csv(&findings).unwrap().lines().count(), 1 + 3 * 2);
-    assert!(csv::differences_csv(&findings).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
-    assert!(csv::runs_csv(&variants).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its metrics");
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
-    assert_eq!((&file["figures"][0]["also"][0]["window"], &file["curve"][0]["outage_ms"]["median"]), (&"kill".into(), &11_010.0.into()));
+    assert!(
+        page.contains("outage.max (steps) has the same values as outage.max (kill)"),
+        "{page}"
+    );
+    assert_eq!(
+        csv::compare_csv(&findings).unwrap().lines().count(),
+        1 + 3 * 2
+    );
+    assert!(
+        csv::differences_csv(&findings)
+            .unwrap()
+            .lines()
+            .nth(1)
+            .unwrap()
+            .ends_with(",outage.max (kill),")
+    );
+    assert!(
+        csv::runs_csv(&variants)
+            .unwrap()
+            .lines()
+            .next()
+            .unwrap()
+            .ends_with(",outage.max (kill)"),
+        "every run has all its metrics"
+    );
+    let file: serde_json::Value =
+        serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
+    assert_eq!(
+        (
+            &file["figures"][0]["also"][0]["window"],
+            &file["curve"][0]["outage_ms"]["median"]
+        ),
+        (&"kill".into(), &11_010.0.into())
+    );
 }
 
 #[test]
 fn drift_is_a_column_of_every_table() {
     let mut findings = sample_findings(8);
     assert!(!text::render(&findings, &[], false).contains("  drift"));
-    findings.metrics[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfVariant { variant: "600s".to_owned(), change: 1.0 }];
+    findings.metrics[0].drift = vec![
+        Drift::Trend { change: 300.0 },
+        Drift::TrendOfVariant {
+            variant: "600s".to_owned(),
+            change: 1.0,
+        },
+    ];
     assert!(
-        text::render(&findings, &[], false).contains("  drift\n") && text::render(&findings, &[], false).contains("trend, trend-of-cell\n")
+        text::render(&findings, &[], false).contains("  drift\n")
+            && text::render(&findings, &[], false).contains("trend, trend-of-cell\n")
     );
     let variants = csv::compare_csv(&findings).unwrap();
     let differences = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = variants.lines().collect();
-    assert!(rows[1].ends_with(",trend") && rows[2].ends_with(",\"trend, trend-of-cell\"") && rows[3].ends_with(','), "{variants}");
-    assert!(differences.lines().nth(1).unwrap().ends_with(",\"trend, trend-of-cell\""), "{differences}");
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
+    assert!(
+        rows[1].ends_with(",trend")
+            && rows[2].ends_with(",\"trend, trend-of-cell\"")
+            && rows[3].ends_with(','),
+        "{variants}"
+    );
+    assert!(
+        differences
+            .lines()
+            .nth(1)
+            .unwrap()
+            .ends_with(",\"trend, trend-of-cell\""),
+        "{differences}"
+    );
+    let file: serde_json::Value =
+        serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
     assert_eq!(file["figures"][0]["drift"][0]["by"], "trend");
     assert!(file["figures"][0]["cells"][0]["trend"].is_number());
 }
@@ -129,24 +237,42 @@ fn drift_is_a_column_of_every_table() {
 fn runs_have_a_column_per_metric_and_empty_fields_for_unknown_values() {
     let table = csv::runs_csv(&variants(3)).unwrap();
     let rows: Vec<&str> = table.lines().collect();
-    let header = "order,run,cell,control,metadata.max.age.ms,started_at,verdict,unconfirmed,plan_sha256,outage.max (steps),\
-metadata-requests.per-second-per-1000-clients (baseline),latency.max (baseline)";
+    let header = "order,run,cell,control,metadata.max.age.ms,started_at,verdict,unconfirmed,\
+                  plan_sha256,outage.max (steps),metadata-requests.per-second-per-1000-clients \
+                  (baseline),latency.max (baseline)";
     assert_eq!(rows[0], header);
-    assert_eq!(rows[1], "1,001,5s,false,5s,2026-01-01T00:01:00Z,PASS,,aa,12980,200,40.01298");
-    assert_eq!(rows[4], "4,004,600s,false,600s,2026-01-01T00:04:00Z,PASS,,aa,13020,,40.01302");
+    assert_eq!(
+        rows[1],
+        "1,001,5s,false,5s,2026-01-01T00:01:00Z,PASS,,aa,12980,200,40.01298"
+    );
+    assert_eq!(
+        rows[4],
+        "4,004,600s,false,600s,2026-01-01T00:04:00Z,PASS,,aa,13020,,40.01302"
+    );
     assert_eq!(rows.len(), 7);
 }
 
 #[test]
 fn the_json_has_all_findings_and_the_curve() {
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&sample_findings(8)).unwrap()).unwrap();
+    let file: serde_json::Value =
+        serde_json::from_str(&json::compare_json(&sample_findings(8)).unwrap()).unwrap();
     assert_eq!(file["basis"], "runs");
-    assert_eq!(file["figures"][1]["differences"][0]["judgement"]["is"], "difference");
+    assert_eq!(
+        file["figures"][1]["differences"][0]["judgement"]["is"],
+        "difference"
+    );
     assert_eq!(file["runs"].as_array().unwrap().len(), 16);
     let point = &file["curve"][1];
-    assert_eq!((&point["cell"], &point["settings"][0][1]), (&"600s".into(), &"600s".into()));
+    assert_eq!(
+        (&point["cell"], &point["settings"][0][1]),
+        (&"600s".into(), &"600s".into())
+    );
     assert_eq!(point["outage_ms"]["median"], 11_010.0);
-    assert!(point["seen_ms"].is_null() && point["metadata_requests_per_second_per_1000_clients"]["low"].is_number(), "{point}");
+    assert!(
+        point["seen_ms"].is_null()
+            && point["metadata_requests_per_second_per_1000_clients"]["low"].is_number(),
+        "{point}"
+    );
 }
 
 #[test]
@@ -166,23 +292,46 @@ fn the_same_findings_give_the_same_bytes() {
 #[test]
 fn nothing_to_compare_gives_a_short_page_and_headers() {
     let findings = compare(&[], Options::default());
-    assert_eq!(text::render(&findings, &[], false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
-    assert_eq!([csv::compare_csv(&findings).unwrap().lines().count(), csv::runs_csv(&[]).unwrap().lines().count()], [1, 1]);
+    assert_eq!(
+        text::render(&findings, &[], false),
+        "0 variants, 0 runs\n\nThere is nothing to compare.\n"
+    );
+    assert_eq!(
+        [
+            csv::compare_csv(&findings).unwrap().lines().count(),
+            csv::runs_csv(&[]).unwrap().lines().count()
+        ],
+        [1, 1]
+    );
 }
 
 /// Adds a metric whose value depends on the variant and the run.
-fn add(variants: &mut [VariantRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
+fn add(
+    variants: &mut [VariantRuns],
+    metric: &str,
+    window: &str,
+    unit: Unit,
+    value: impl Fn(u32, u32) -> Option<f64>,
+) {
     for (variant, cell) in (0..).zip(variants) {
         for (at, run) in (0..).zip(&mut cell.runs) {
-            run.metrics.push(run_metric(metric, window, unit, value(variant, at)));
+            run.metrics
+                .push(run_metric(metric, window, unit, value(variant, at)));
         }
     }
 }
 
 /// The default output with single spaces, after checking that it fits.
 fn screen_of(variants: &[VariantRuns]) -> String {
-    let screen = screen::render(&compare(variants, Options::default()), &alerts(variants), false);
-    assert!(screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
+    let screen = screen::render(
+        &compare(variants, Options::default()),
+        &alerts(variants),
+        false,
+    );
+    assert!(
+        screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100),
+        "{screen}"
+    );
     screen.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -190,14 +339,42 @@ fn screen_of(variants: &[VariantRuns]) -> String {
 fn too_few_runs_still_show_the_key_metrics() {
     for runs in [1, 3] {
         let mut variants = variants(runs);
-        add(&mut variants, "latency.p99", "baseline", Unit::Ms, |_, at| Some(10.0 + f64::from(at)));
-        add(&mut variants, "records.failed", "run", Unit::Count, |_, _| Some(0.0));
-        add(&mut variants, "metadata-requests.total", "run", Unit::Count, |_, _| Some(7.0));
+        add(
+            &mut variants,
+            "latency.p99",
+            "baseline",
+            Unit::Ms,
+            |_, at| Some(10.0 + f64::from(at)),
+        );
+        add(
+            &mut variants,
+            "records.failed",
+            "run",
+            Unit::Count,
+            |_, _| Some(0.0),
+        );
+        add(
+            &mut variants,
+            "metadata-requests.total",
+            "run",
+            Unit::Count,
+            |_, _| Some(7.0),
+        );
         let screen = screen_of(&variants);
-        for part in ["longest outage 13.0 s", "p99 latency", "failed records 0 0", "requests per run 7 7", "Too few runs", "(--repeat 5)"] {
+        for part in [
+            "longest outage 13.0 s",
+            "p99 latency",
+            "failed records 0 0",
+            "requests per run 7 7",
+            "Too few runs",
+            "(--repeat 5)",
+        ] {
             assert!(screen.contains(part), "{part} is not in {screen}");
         }
-        assert!(!screen.contains("lower") && !screen.contains("higher"), "{screen}");
+        assert!(
+            !screen.contains("lower") && !screen.contains("higher"),
+            "{screen}"
+        );
     }
 }
 
@@ -205,12 +382,27 @@ fn too_few_runs_still_show_the_key_metrics() {
 fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
     let mut variants = variants(6);
     assert!(screen_of(&variants).contains("unknown in 12 runs without a complete audit"));
-    add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }));
-    add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
+    add(
+        &mut variants,
+        "records.lost",
+        "run",
+        Unit::Count,
+        |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }),
+    );
+    add(
+        &mut variants,
+        "records.duplicated",
+        "run",
+        Unit::Count,
+        |_, _| Some(0.0),
+    );
     variants[1].runs[2].verdict = Verdict::Unknown;
     let screen = screen_of(&variants);
     assert!(
-        screen.starts_with("2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 runs) Median"),
+        screen.starts_with(
+            "2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 \
+             runs) Median"
+        ),
         "{screen}"
     );
 }
@@ -219,8 +411,20 @@ fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
 fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
     for lost in [0.0, 17.0] {
         let mut variants = variants(6);
-        add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
-        add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
+        add(
+            &mut variants,
+            "records.lost",
+            "run",
+            Unit::Count,
+            |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }),
+        );
+        add(
+            &mut variants,
+            "records.duplicated",
+            "run",
+            Unit::Count,
+            |_, _| Some(0.0),
+        );
         variants[1].runs[2].verdict = Verdict::Unknown;
         let mut findings = compare(&variants, Options::default());
         let mut alerts = alerts(&variants);
@@ -228,56 +432,120 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
             *warning = warning.replace("Records lost", "Missing");
         }
         let screen = screen::render(&findings, &alerts, false);
-        assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");
-        assert_eq!(screen.contains("11 runs\nMissing: 17"), lost > 0.0, "{screen}");
+        assert_eq!(
+            screen.contains("No records were lost"),
+            lost == 0.0,
+            "{screen}"
+        );
+        assert_eq!(
+            screen.contains("11 runs\nMissing: 17"),
+            lost > 0.0,
+            "{screen}"
+        );
     }
 }
 
 #[test]
 fn skipped_records_lead_although_the_audit_found_no_loss() {
     let mut variants = variants(6);
-    add(&mut variants, "records.lost", "run", Unit::Count, |_, _| Some(0.0));
-    add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
+    add(&mut variants, "records.lost", "run", Unit::Count, |_, _| {
+        Some(0.0)
+    });
+    add(
+        &mut variants,
+        "records.duplicated",
+        "run",
+        Unit::Count,
+        |_, _| Some(0.0),
+    );
     assert!(screen_of(&variants).contains("No records were lost"));
     variants[1].runs[0].skipped = 95;
     let screen = screen_of(&variants);
-    assert!(screen.contains("12 runs Records skipped: 95 in variant 600s") && !screen.contains("No records were lost"), "{screen}");
+    assert!(
+        screen.contains("12 runs Records skipped: 95 in variant 600s")
+            && !screen.contains("No records were lost"),
+        "{screen}"
+    );
 }
 
 #[test]
 fn a_flow_leads_and_an_unknown_count_clears_nothing() {
     let screen_with = |metrics: &[(&str, [Option<f64>; 2])]| {
         let mut variants = variants(6);
-        add(&mut variants, "records.lost", "run", Unit::Count, |_, _| Some(0.0));
+        add(&mut variants, "records.lost", "run", Unit::Count, |_, _| {
+            Some(0.0)
+        });
         for (metric, values) in metrics {
-            add(&mut variants, metric, "run", Unit::Count, |variant, _| values[variant as usize]);
+            add(&mut variants, metric, "run", Unit::Count, |variant, _| {
+                values[variant as usize]
+            });
         }
         screen_of(&variants)
     };
     let none = [Some(0.0); 2];
     for (metrics, expected) in [
         (
-            &[("flow.missing", [Some(120.0), Some(0.0)]), ("flow.duplicated", none)][..],
+            &[
+                ("flow.missing", [Some(120.0), Some(0.0)]),
+                ("flow.duplicated", none),
+            ][..],
             "12 runs Records missing from a flow's output: 720 in",
         ),
-        (&[("flow.missing", [Some(0.0), None]), ("flow.duplicated", none)], "Whether every input had an output is unknown in 6 runs."),
-        (&[("records.duplicated", [Some(0.0), None])], "Duplicates are unknown in 6 runs."),
+        (
+            &[
+                ("flow.missing", [Some(0.0), None]),
+                ("flow.duplicated", none),
+            ],
+            "Whether every input had an output is unknown in 6 runs.",
+        ),
+        (
+            &[("records.duplicated", [Some(0.0), None])],
+            "Duplicates are unknown in 6 runs.",
+        ),
     ] {
         let screen = screen_with(metrics);
-        assert!(screen.contains(expected) && !screen.contains("No records were lost"), "{screen}");
+        assert!(
+            screen.contains(expected) && !screen.contains("No records were lost"),
+            "{screen}"
+        );
     }
-    assert!(screen_with(&[("flow.missing", none), ("flow.duplicated", none)]).contains("No records were lost"));
+    assert!(
+        screen_with(&[("flow.missing", none), ("flow.duplicated", none)])
+            .contains("No records were lost")
+    );
 }
 
 #[test]
 fn lower_throughput_and_a_metric_without_a_label_are_costs() {
     let mut variants = variants(8);
-    add(&mut variants, "records.ok-per-second", "baseline", Unit::PerSecond, |variant, _| Some(f64::from(900 - 400 * variant)));
-    add(&mut variants, "blocked.memory", "run", Unit::Ms, |variant, _| Some(f64::from(5 + 400 * variant)));
-    add(&mut variants, "growth.cached.max", "steps", Unit::Ms, |variant, _| (variant == 0).then_some(70.0));
+    add(
+        &mut variants,
+        "records.ok-per-second",
+        "baseline",
+        Unit::PerSecond,
+        |variant, _| Some(f64::from(900 - 400 * variant)),
+    );
+    add(
+        &mut variants,
+        "blocked.memory",
+        "run",
+        Unit::Ms,
+        |variant, _| Some(f64::from(5 + 400 * variant)),
+    );
+    add(
+        &mut variants,
+        "growth.cached.max",
+        "steps",
+        Unit::Ms,
+        |variant, _| (variant == 0).then_some(70.0),
+    );
     let screen = screen_of(&variants);
-    let costs = "but lowers the throughput in records from 900/s to 500/s and raises the blocked.memory from 5 ms to 405 ms.";
-    assert!(screen.contains(costs) && screen.contains("new partitions 70 ms unknown not compared"), "{screen}");
+    let costs = "but lowers the throughput in records from 900/s to 500/s and raises the \
+                 blocked.memory from 5 ms to 405 ms.";
+    assert!(
+        screen.contains(costs) && screen.contains("new partitions 70 ms unknown not compared"),
+        "{screen}"
+    );
 }
 
 #[test]
@@ -290,11 +558,28 @@ fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
             cell.settings = vec![(name.clone(), at.to_string())];
             cell.runs[0].verdict = Verdict::Fail;
         }
-        for metric in ["records.lost", "records.duplicated", "records.out-of-order", "records.failed", "a.x", "b.x", "c.x", "d.x", "e.x"] {
-            add(&mut many, metric, "run", Unit::Count, |variant, _| Some(1e6 * f64::from(variant)));
+        for metric in [
+            "records.lost",
+            "records.duplicated",
+            "records.out-of-order",
+            "records.failed",
+            "a.x",
+            "b.x",
+            "c.x",
+            "d.x",
+            "e.x",
+        ] {
+            add(&mut many, metric, "run", Unit::Count, |variant, _| {
+                Some(1e6 * f64::from(variant))
+            });
         }
         let screen = screen_of(&many);
-        for part in ["Records reordered", "*13,000,000", "more variants.", "more warnings."] {
+        for part in [
+            "Records reordered",
+            "*13,000,000",
+            "more variants.",
+            "more warnings.",
+        ] {
             assert!(screen.contains(part), "{part} is not in {screen}");
         }
     }
@@ -305,8 +590,18 @@ fn names_stay_text_in_markdown() {
     let mut variants = variants(8);
     variants[1].name = "<b>|\n[x](y)".to_owned();
     variants[1].runs[0].verdict = Verdict::Fail;
-    add(&mut variants, "records.lost", "run", Unit::Count, |variant, _| Some(f64::from(variant)));
+    add(
+        &mut variants,
+        "records.lost",
+        "run",
+        Unit::Count,
+        |variant, _| Some(f64::from(variant)),
+    );
     let text = markdown::render(&compare(&variants, Options::default()), &[], true);
-    assert!(text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |") && text.contains("#### Differences"), "{text}");
+    assert!(
+        text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |")
+            && text.contains("#### Differences"),
+        "{text}"
+    );
     assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
 }

@@ -10,15 +10,30 @@ use crate::record::event::RunStarted;
 const PLAN_MAX: usize = 100_000;
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
-    let Some(ms) = content.findings.ended_ms else { return of_run(content.run, Some("not recorded: the run was aborted")) };
+    let Some(ms) = content.findings.ended_ms else {
+        return of_run(content.run, Some("not recorded: the run was aborted"));
+    };
     let side = if ms < 0 { "before" } else { "after" };
     let ms = ms.unsigned_abs();
-    of_run(content.run, Some(&format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)))
+    of_run(
+        content.run,
+        Some(&format!(
+            "{}.{:03} s {side} the start of the steady phase",
+            ms / 1_000,
+            ms % 1_000
+        )),
+    )
 }
 
 pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
-    let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
-    let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));
+    let machine = run
+        .machine
+        .iter()
+        .map(|(name, value)| (name.as_str(), machine_value(name, value)));
+    let versions = run
+        .versions
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.clone()));
     // Earlier releases stored node commands.
     let plan = crate::model::secret::mask_plan(&run.plan_text);
     let end = plan.char_indices().nth(PLAN_MAX).map(|(end, _)| end);

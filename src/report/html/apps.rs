@@ -1,4 +1,5 @@
-//! Applications: the verdict, input against progress, and the fetch position against the committed offset.
+//! Applications: the verdict, input against progress, and the fetch position against the committed
+//! offset.
 
 use maud::{Markup, html};
 
@@ -15,8 +16,22 @@ use crate::report::headline::HeadlineRow;
 
 const APPS_MAX: usize = 10;
 
-pub(crate) fn overview(Input { content, headline, problems, .. }: Input<'_>) -> Markup {
-    let apps = Vec::from_iter(content.findings.apps.iter().filter(|app| app.is_process()).zip(&headline.apps));
+pub(crate) fn overview(
+    Input {
+        content,
+        headline,
+        problems,
+        ..
+    }: Input<'_>,
+) -> Markup {
+    let apps = Vec::from_iter(
+        content
+            .findings
+            .apps
+            .iter()
+            .filter(|app| app.is_process())
+            .zip(&headline.apps),
+    );
     let others = Vec::from_iter(headline.commands.iter().chain(&headline.feeder));
     html! {
         @if !headline.flows.is_empty() { (list(&headline.flows)) }
@@ -32,16 +47,31 @@ pub(crate) fn overview(Input { content, headline, problems, .. }: Input<'_>) -> 
 fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
     html! {
         dl class="application" {
-            @for row in rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) } }
+            @for row in rows {
+                dt { (row.label) }
+                dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) }
+            }
         }
     }
 }
 
 pub(super) fn progress(app: &App) -> Markup {
-    let values =
-        |of: fn(&Progress) -> Option<u64>| app.progress.iter().filter_map(|one| Some((one.at_ms, of(&one.what)? as f64))).collect();
-    let mut written: Vec<(i64, f64)> =
-        app.seconds.iter().map(|second| ((second.second + 1) * 1_000, second.counts.acknowledged as f64)).collect();
+    let values = |of: fn(&Progress) -> Option<u64>| {
+        app.progress
+            .iter()
+            .filter_map(|one| Some((one.at_ms, of(&one.what)? as f64)))
+            .collect()
+    };
+    let mut written: Vec<(i64, f64)> = app
+        .seconds
+        .iter()
+        .map(|second| {
+            (
+                (second.second + 1) * 1_000,
+                second.counts.acknowledged as f64,
+            )
+        })
+        .collect();
     written.order_by_key(|(at_ms, _)| *at_ms);
     for at in 1..written.len() {
         written[at].1 += written[at - 1].1;
@@ -49,16 +79,38 @@ pub(super) fn progress(app: &App) -> Markup {
     let lines: [Line; 4] = [
         ("input", values(|progress| progress.input)),
         ("progress", values(|progress| Some(progress.done))),
-        ("lag", values(|progress| Some(progress.input?.saturating_sub(progress.done)))),
-        ("written", if app.writes() && !app.is_unmeasured() { written } else { Vec::new() }),
+        (
+            "lag",
+            values(|progress| Some(progress.input?.saturating_sub(progress.done))),
+        ),
+        (
+            "written",
+            if app.writes() && !app.is_unmeasured() {
+                written
+            } else {
+                Vec::new()
+            },
+        ),
     ];
-    let (what, file) =
-        if app.progress.is_empty() { ("records written", "app-seconds.csv") } else { ("input and progress", "app-progress.csv") };
-    time_chart(&format!("{}: {what}", truncated(&app.name)), Unit::Count, file, &lines)
+    let (what, file) = if app.progress.is_empty() {
+        ("records written", "app-seconds.csv")
+    } else {
+        ("input and progress", "app-progress.csv")
+    };
+    time_chart(
+        &format!("{}: {what}", truncated(&app.name)),
+        Unit::Count,
+        file,
+        &lines,
+    )
 }
 
 pub(crate) fn section(findings: &Findings) -> Markup {
-    let readers: Vec<&App> = findings.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
+    let readers: Vec<&App> = findings
+        .apps
+        .iter()
+        .filter(|app| app.is_process() && !app.offsets.is_empty())
+        .collect();
     let instances = findings.apps.iter().flat_map(|app| {
         let all = app.processes.samples.iter();
         all.map(|(instance, samples)| (format!("{}/{instance}", truncated(&app.name)), samples))
@@ -66,10 +118,18 @@ pub(crate) fn section(findings: &Findings) -> Markup {
     html! {
         @for app in readers.iter().take(APPS_MAX) {
             // The partition on which a restart moved the position furthest, or else the first.
-            @let moved = app.resumed.iter().max_by_key(|one| one.what.offset.abs_diff(one.what.previous_position));
-            @let shown = moved.and_then(|one| app.offsets.get_key_value(&one.what.partition)).or(app.offsets.first_key_value());
+            @let moved = app.resumed.iter().max_by_key(
+                |one| one.what.offset.abs_diff(one.what.previous_position)
+            );
+            @let shown = moved.and_then(
+                |one| app.offsets.get_key_value(&one.what.partition)
+            ).or(app.offsets.first_key_value());
             @if let Some((partition, samples)) = shown {
-                @let title = format!("{}: fetch position and committed offset of {}", truncated(&app.name), truncated(&partition.to_string()));
+                @let title = format!(
+                    "{}: fetch position and committed offset of {}",
+                    truncated(&app.name),
+                    truncated(&partition.to_string())
+                );
                 (time_chart(&title, Unit::Offset, "app-offsets.csv", &offsets(samples)))
             }
         }
@@ -79,9 +139,20 @@ pub(crate) fn section(findings: &Findings) -> Markup {
 }
 
 fn resources(name: &str, samples: &[Sample]) -> Markup {
-    let values =
-        |of: fn(&Sample) -> Option<u64>| samples.iter().filter_map(|sample| Some((sample.at_us / 1_000, of(sample)? as f64))).collect();
-    let chart = |what: &str, unit, lines: &[Line]| time_chart(&format!("{name}: {what}"), unit, "the application's history", lines);
+    let values = |of: fn(&Sample) -> Option<u64>| {
+        samples
+            .iter()
+            .filter_map(|sample| Some((sample.at_us / 1_000, of(sample)? as f64)))
+            .collect()
+    };
+    let chart = |what: &str, unit, lines: &[Line]| {
+        time_chart(
+            &format!("{name}: {what}"),
+            unit,
+            "the application's history",
+            lines,
+        )
+    };
     let counts = [
         ("threads", values(|one| Some(one.used.threads))),
         ("open files", values(|one| one.used.open_files)),
@@ -89,13 +160,26 @@ fn resources(name: &str, samples: &[Sample]) -> Markup {
     ];
     html! {
         (chart("CPU", Unit::Percent, &[("share of one core", values(|one| one.cpu_percent))]))
-        (chart("memory", Unit::Bytes, &[("resident memory", values(|one| Some(one.used.rss_bytes)))]))
+        (
+            chart(
+                "memory",
+                Unit::Bytes,
+                &[("resident memory", values(|one| Some(one.used.rss_bytes)))]
+            )
+        )
         (chart("threads, files and connections", Unit::Count, &counts))
     }
 }
 
 fn offsets(samples: &[OffsetSample]) -> [Line; 2] {
-    let values =
-        |of: fn(&OffsetSample) -> Option<i64>| samples.iter().filter_map(|sample| Some((sample.at_ms, of(sample)? as f64))).collect();
-    [("fetch position", values(|one| one.position)), ("committed offset", values(|one| one.committed))]
+    let values = |of: fn(&OffsetSample) -> Option<i64>| {
+        samples
+            .iter()
+            .filter_map(|sample| Some((sample.at_ms, of(sample)? as f64)))
+            .collect()
+    };
+    [
+        ("fetch position", values(|one| one.position)),
+        ("committed offset", values(|one| one.committed)),
+    ]
 }

@@ -1,4 +1,5 @@
-//! Partition ownership and lag of each consumer group, over the page's time range. Static SVG, so it needs no script and prints as it is.
+//! Partition ownership and lag of each consumer group, over the page's time range. Static SVG, so
+//! it needs no script and prints as it is.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -34,7 +35,9 @@ pub(crate) fn section(Input { content, .. }: Input<'_>) -> Markup {
     let shown = content.series.from_ms * 1_000..content.series.to_ms * 1_000;
     let faults = bands(&findings.incidents);
     html! {
-        @for group in findings.consumer_groups.iter().take(GROUPS_MAX) { (group_chart(group, shown.clone(), &faults)) }
+        @for group in findings.consumer_groups.iter().take(GROUPS_MAX) {
+            (group_chart(group, shown.clone(), &faults))
+        }
         (more(findings.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))
     }
 }
@@ -47,24 +50,70 @@ struct Chart<'a> {
     peak: u64,
 }
 
-fn group_chart(ConsumerGroup { name, history, totals, .. }: &ConsumerGroup, shown: Range<i64>, faults: &[Band]) -> Markup {
+fn group_chart(
+    ConsumerGroup {
+        name,
+        history,
+        totals,
+        ..
+    }: &ConsumerGroup,
+    shown: Range<i64>,
+    faults: &[Band],
+) -> Markup {
     let base = history.owners.len().min(PARTITIONS_MAX) * LANE + GAP + LAG_HEIGHT;
-    let chart = Chart { history, shown, base, peak: totals.max_lag.max(totals.max_committed_lag).unwrap_or(0).max(1) };
-    let members: BTreeSet<u32> = history.owners.values().take(PARTITIONS_MAX).flatten().map(|(member, _)| *member).collect_tree();
+    let chart = Chart {
+        history,
+        shown,
+        base,
+        peak: totals
+            .max_lag
+            .max(totals.max_committed_lag)
+            .unwrap_or(0)
+            .max(1),
+    };
+    let members: BTreeSet<u32> = history
+        .owners
+        .values()
+        .take(PARTITIONS_MAX)
+        .flatten()
+        .map(|(member, _)| *member)
+        .collect_tree();
     let title = format!("{}: partition owners and lag", truncated(name));
-    let marks = [history.owners.values().take(PARTITIONS_MAX).map(Vec::len).sum(), history.pauses.len(), history.rebalances.len()];
+    let marks = [
+        history
+            .owners
+            .values()
+            .take(PARTITIONS_MAX)
+            .map(Vec::len)
+            .sum(),
+        history.pauses.len(),
+        history.rebalances.len(),
+    ];
     html! {
         div class="group" {
             h3 { (title) }
             svg role="img" aria-label=(title) viewBox={ "0 0 " (WIDTH + 20.0) " " (base + GAP + 4) } { (chart.axes()) (chart.faults(faults)) (chart.lanes()) (chart.lag()) }
             ul class="key" {
-                @for member in members.iter().take(COLOURS as usize) { li { span class={ "swatch member-" (member % COLOURS) } {} "member " (member) } }
-                @for (class, label) in [("band", "fault"), ("pause", "paused"), ("rebalance", "rebalance"), ("lag", "lag by position"), ("committed", "lag by committed offset")] {
+                @for member in members.iter().take(COLOURS as usize) {
+                    li { span class={ "swatch member-" (member % COLOURS) } {} "member " (member) }
+                }
+                @for (class, label) in [
+                    ("band", "fault"),
+                    ("pause", "paused"),
+                    ("rebalance", "rebalance"),
+                    ("lag", "lag by position"),
+                    ("committed", "lag by committed offset")
+                ] {
                     li { span class={ "swatch " (class) } {} (label) }
                 }
             }
             (more(history.owners.len().saturating_sub(PARTITIONS_MAX), "partitions"))
-            (more(marks.iter().map(|count| count.saturating_sub(MARKS_MAX)).sum(), "assignments, pauses and rebalances"))
+            (
+                more(
+                    marks.iter().map(|count| count.saturating_sub(MARKS_MAX)).sum(),
+                    "assignments, pauses and rebalances"
+                )
+            )
         }
     }
 }
@@ -76,16 +125,29 @@ impl Chart<'_> {
         (LEFT + share * (WIDTH - LEFT)).round()
     }
 
-    fn bar(&self, class: &str, during: &Range<i64>, (y, height): (usize, usize), title: &str) -> Markup {
+    fn bar(
+        &self,
+        class: &str,
+        during: &Range<i64>,
+        (y, height): (usize, usize),
+        title: &str,
+    ) -> Markup {
         let x = self.x(during.start);
-        html! { rect class=(class) x=(x) y=(y) width=((self.x(during.end) - x).max(1.0)) height=(height) { title { (title) } } }
+        html! {
+            rect class=(class) x=(x) y=(y) width=(
+                (self.x(during.end) - x).max(1.0)
+            ) height=(height) { title { (title) } }
+        }
     }
 
     fn axes(&self) -> Markup {
         let from_s = self.shown.start / 1_000_000;
         let until_s = self.shown.end / 1_000_000;
         let steps = (0..13).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_i64.pow(power)));
-        let step = steps.into_iter().find(|step| (until_s - from_s) / step <= 12).unwrap_or(i64::MAX);
+        let step = steps
+            .into_iter()
+            .find(|step| (until_s - from_s) / step <= 12)
+            .unwrap_or(i64::MAX);
         html! {
             @for second in (from_s / step..=until_s / step).map(|tick| tick * step) {
                 @let x = self.x(second * 1_000_000);
@@ -109,18 +171,48 @@ impl Chart<'_> {
     }
 
     fn lanes(&self) -> Markup {
-        let lanes = || self.history.owners.iter().take(PARTITIONS_MAX).zip((0..).step_by(LANE));
+        let lanes = || {
+            self.history
+                .owners
+                .iter()
+                .take(PARTITIONS_MAX)
+                .zip((0..).step_by(LANE))
+        };
         html! {
             @for ((name, _), y) in lanes() {
-                text x=(LEFT - 6.0) y=(y + 11) text-anchor="end" { (console::truncate_str(name.topic.as_str(), 15, "..")) "/" (name.partition.0) }
+                text x=(LEFT - 6.0) y=(y + 11) text-anchor="end" {
+                    (console::truncate_str(name.topic.as_str(), 15, "..")) "/" (name.partition.0)
+                }
             }
-            @for (y, (member, during)) in lanes().flat_map(|((_, owners), y)| owners.iter().map(move |owner| (y, owner))).take(MARKS_MAX) {
-                (self.bar(&format!("member-{}", member % COLOURS), during, (y, LANE - 2), &format!("member {member}")))
-                @if self.x(during.end) - self.x(during.start) > 24.0 { text class="owner" x=(self.x(during.start) + 4.0) y=(y + 10) { (member) } }
+            @for (y, (member, during)) in lanes().flat_map(
+                |((_, owners), y)| owners.iter().map(move |owner| (y, owner))
+            ).take(MARKS_MAX) {
+                (
+                    self.bar(
+                        &format!("member-{}", member % COLOURS),
+                        during,
+                        (y, LANE - 2),
+                        &format!("member {member}")
+                    )
+                )
+                @if self.x(during.end) - self.x(during.start) > 24.0 {
+                    text class="owner" x=(self.x(during.start) + 4.0) y=(y + 10) { (member) }
+                }
             }
             @for (_, pause) in self.history.pauses.iter().take(MARKS_MAX) {
                 @if let Some((_, y)) = lanes().find(|((name, _), _)| **name == pause.partition) {
-                    (self.bar("pause", &pause.during, (y + 5, 4), &format!("paused {}: {}", span_ms(length_ms(&pause.during)), pause.proof.reason.cause.label())))
+                    (
+                        self.bar(
+                            "pause",
+                            &pause.during,
+                            (y + 5, 4),
+                            &format!(
+                                "paused {}: {}",
+                                span_ms(length_ms(&pause.during)),
+                                pause.proof.reason.cause.label()
+                            )
+                        )
+                    )
                 }
             }
         }
@@ -129,7 +221,14 @@ impl Chart<'_> {
     fn lag(&self) -> Markup {
         html! {
             @for (_, rebalance) in self.history.rebalances.iter().take(MARKS_MAX) {
-                (self.bar("rebalance", &rebalance.during, (self.base - LAG_HEIGHT, LAG_HEIGHT), &code(rebalance.trigger).replace('_', " ")))
+                (
+                    self.bar(
+                        "rebalance",
+                        &rebalance.during,
+                        (self.base - LAG_HEIGHT, LAG_HEIGHT),
+                        &code(rebalance.trigger).replace('_', " ")
+                    )
+                )
             }
             path class="committed" d=(self.line(|sample| sample.committed_lag)) {}
             path class="lag" d=(self.line(|sample| sample.lag)) {}
@@ -141,7 +240,9 @@ impl Chart<'_> {
         let mut path = String::new();
         let mut command = 'M';
         let samples = &self.history.samples;
-        for chunk in samples.chunks(samples.len().div_ceil(POINTS_MAX).max(1)).filter(|chunk| chunk[0].0.at_us <= self.history.measured.end)
+        for chunk in samples
+            .chunks(samples.len().div_ceil(POINTS_MAX).max(1))
+            .filter(|chunk| chunk[0].0.at_us <= self.history.measured.end)
         {
             let lag = chunk.iter().filter_map(|(_, sample)| of(sample)).max();
             if let Some(lag) = lag {

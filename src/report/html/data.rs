@@ -12,7 +12,8 @@ use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
 use crate::analyze::layers::results::{LayerFinding, SegmentFinding, StageFinding};
 use crate::analyze::series::charts::{
-    Caches, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, Points, SeriesFinding, Timeline,
+    Caches, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve,
+    PhaseSpan, Points, SeriesFinding, Timeline,
 };
 use crate::record::layer_events::Layer;
 use crate::report::text::steps::step_label;
@@ -112,11 +113,28 @@ struct FirstAckStage {
 
 /// The data as JSON that is safe inside a `script` element.
 pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
-    let Content { findings, series, .. } = content;
-    let SeriesFinding { from_ms, to_ms, phases, timeline, brokers, percentiles, partitions, caches, outages } = series;
+    let Content {
+        findings, series, ..
+    } = content;
+    let SeriesFinding {
+        from_ms,
+        to_ms,
+        phases,
+        timeline,
+        brokers,
+        percentiles,
+        partitions,
+        caches,
+        outages,
+    } = series;
     let bands = bands(&findings.incidents);
     let shown = shown(findings);
-    let with_first_ack = || findings.groups.iter().filter(|group| group.first_ack_stages_ms.acknowledged.is_some());
+    let with_first_ack = || {
+        findings
+            .groups
+            .iter()
+            .filter(|group| group.first_ack_stages_ms.acknowledged.is_some())
+    };
     let data = ChartData {
         from_ms: *from_ms,
         to_ms: *to_ms,
@@ -129,31 +147,55 @@ pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
         partitions,
         caches,
         layers_left_out: findings.layers.len() - shown.len(),
-        layers: shown.into_iter().map(|layers| step_layers(findings, layers)).collect(),
+        layers: shown
+            .into_iter()
+            .map(|layers| step_layers(findings, layers))
+            .collect(),
         outages: outages_of(findings, outages),
         first_ack_left_out: with_first_ack().count().saturating_sub(FIRST_ACK_MAX),
-        first_ack: with_first_ack().take(FIRST_ACK_MAX).map(first_ack).collect(),
+        first_ack: with_first_ack()
+            .take(FIRST_ACK_MAX)
+            .map(first_ack)
+            .collect(),
     };
     Ok(escape_for_script(&serde_json::to_string(&data)?))
 }
 
-/// Most severe first. Stuck records and stalls that no step explains are not faults and have no band.
+/// Most severe first. Stuck records and stalls that no step explains are not faults and have no
+/// band.
 pub(super) fn bands(incidents: &[Incident]) -> Vec<Band> {
     // An incident can have a row for each client.
     let mut seen = std::collections::BTreeSet::new();
-    let all = by_severity(incidents).into_iter().filter(|incident| seen.insert(incident.incident));
+    let all = by_severity(incidents)
+        .into_iter()
+        .filter(|incident| seen.insert(incident.incident));
     let faults = all.filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
-    faults.map(|incident| Band { label: truncated(&incident.name), from_ms: incident.start_ms, to_ms: incident.end_ms }).collect()
+    faults
+        .map(|incident| Band {
+            label: truncated(&incident.name),
+            from_ms: incident.start_ms,
+            to_ms: incident.end_ms,
+        })
+        .collect()
 }
 
 /// A step's label, or `step 7` if the step is unknown.
 fn label(findings: &Findings, number: u32) -> String {
-    findings.steps.iter().find(|step| step.step == number).map_or_else(|| format!("step {number}"), |step| truncated(&step_label(step)))
+    findings
+        .steps
+        .iter()
+        .find(|step| step.step == number)
+        .map_or_else(
+            || format!("step {number}"),
+            |step| truncated(&step_label(step)),
+        )
 }
 
 fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<'a> {
     let waterfall = layers.waterfall.as_ref();
-    let (stages, segments) = waterfall.map_or_else(Default::default, |waterfall| (&waterfall.stages[..], &waterfall.segments[..]));
+    let (stages, segments) = waterfall.map_or_else(Default::default, |waterfall| {
+        (&waterfall.stages[..], &waterfall.segments[..])
+    });
     StepLayers {
         step: layers.step,
         label: label(findings, layers.step),
@@ -165,7 +207,10 @@ fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<
         stages_left_out: stages.len().saturating_sub(STAGES_MAX),
         segments: &segments[..segments.len().min(STAGES_MAX)],
         segments_left_out: segments.len().saturating_sub(STAGES_MAX),
-        bottleneck: layers.bottleneck.as_ref().map(|held| held.in_words.as_str()),
+        bottleneck: layers
+            .bottleneck
+            .as_ref()
+            .map(|held| held.in_words.as_str()),
     }
 }
 
@@ -211,5 +256,11 @@ fn first_ack(group: &GroupFinding) -> FirstAck<'_> {
         ("producer_id", stages.producer_id),
         ("acknowledged", stages.acknowledged),
     ];
-    FirstAck { group: &group.name, stages: named.into_iter().map(|(stage, ms)| FirstAckStage { stage, ms }).collect() }
+    FirstAck {
+        group: &group.name,
+        stages: named
+            .into_iter()
+            .map(|(stage, ms)| FirstAckStage { stage, ms })
+            .collect(),
+    }
 }

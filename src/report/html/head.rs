@@ -10,7 +10,11 @@ use crate::record::event::RunStarted;
 use crate::report::problem::{unchecked_losses, worst};
 use crate::report::text::head::all_warnings;
 
-pub(super) fn header(Input { content, headline, .. }: Input<'_>) -> Markup {
+pub(super) fn header(
+    Input {
+        content, headline, ..
+    }: Input<'_>,
+) -> Markup {
     let Content { run, findings, .. } = content;
     let warnings = all_warnings(findings).len();
     html! {
@@ -19,8 +23,14 @@ pub(super) fn header(Input { content, headline, .. }: Input<'_>) -> Markup {
         @if let Some((text, _)) = worst(findings) {
             p class="worst" { @if findings.verdict == Verdict::Pass { "but " } (with_code(&text)) }
         } @else { p class="qualifier" { (headline.qualifier) } }
-        @if let Some(remark) = unchecked_losses(findings) { p class="qualifier" { (with_code(&remark)) } }
-        @if warnings > 0 { a class="warning-count" href="#warnings" { (warnings) @if warnings == 1 { " warning" } @else { " warnings" } } }
+        @if let Some(remark) = unchecked_losses(findings) {
+            p class="qualifier" { (with_code(&remark)) }
+        }
+        @if warnings > 0 {
+            a class="warning-count" href="#warnings" {
+                (warnings) @if warnings == 1 { " warning" } @else { " warnings" }
+            }
+        }
         p class="facts" { (subtitle(run)) }
     }
 }
@@ -38,8 +48,15 @@ pub(crate) fn badge(verdict: Verdict) -> Markup {
 
 /// `plans/x.toml, seed 7, Kafka 4.3.0, baseline from 2026-11-29 10:00:02 UTC`.
 fn subtitle(run: &RunStarted) -> String {
-    let cluster = run.cluster().unwrap_or_else(|| "Kafka (version unknown)".to_owned());
-    format!("{}, seed {}, {cluster}, baseline from {} UTC", run.plan_path, run.seed, to_the_second(&run.steady_at))
+    let cluster = run
+        .cluster()
+        .unwrap_or_else(|| "Kafka (version unknown)".to_owned());
+    format!(
+        "{}, seed {}, {cluster}, baseline from {} UTC",
+        run.plan_path,
+        run.seed,
+        to_the_second(&run.steady_at)
+    )
 }
 
 /// Formats an RFC 3339 timestamp as `2026-11-29 10:00:02`.
@@ -48,5 +65,7 @@ pub(crate) fn to_the_second(timestamp: &str) -> String {
 }
 
 pub(super) fn version<'a>(run: &'a RunStarted, of: &str) -> &'a str {
-    run.versions.get(of).map_or("(version unknown)", String::as_str)
+    run.versions
+        .get(of)
+        .map_or("(version unknown)", String::as_str)
 }

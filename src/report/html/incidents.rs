@@ -1,4 +1,5 @@
-//! Incidents on a run's page: a stacked bar and an explanation for each. The bars are static SVG and need no script.
+//! Incidents on a run's page: a stacked bar and an explanation for each. The bars are static SVG
+//! and need no script.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,18 +21,28 @@ const FIRST_MAX: usize = 6;
 /// Incidents on the whole page.
 const SHOWN_MAX: usize = 100;
 
-/// All incidents, including harmless ones: those with unrecovered pairs first, then by longest outage.
+/// All incidents, including harmless ones: those with unrecovered pairs first, then by longest
+/// outage.
 pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
     let mut order: Vec<&Incident> = incidents.iter().collect();
     order.order_by_key(|incident| {
-        Reverse((incident.has_skips(), incident.never_recovered > 0, incident.longest_outage_ms, incident.cause != Cause::None))
+        Reverse((
+            incident.has_skips(),
+            incident.never_recovered > 0,
+            incident.longest_outage_ms,
+            incident.cause != Cause::None,
+        ))
     });
     order
 }
 
 /// The incidents at these ranks of severity, in time order.
 fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
-    let mut chosen: Vec<&Incident> = by_severity(incidents).into_iter().take(ranks.end).skip(ranks.start).collect();
+    let mut chosen: Vec<&Incident> = by_severity(incidents)
+        .into_iter()
+        .take(ranks.end)
+        .skip(ranks.start)
+        .collect();
     chosen.order_by_key(|incident| (incident.incident, incident.is_of_group()));
     chosen
 }
@@ -39,10 +50,14 @@ fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
 /// The bars of the most severe incidents.
 pub(super) fn overview(incidents: &[Incident]) -> Markup {
     html! {
-        @if incidents.is_empty() { p class="note" { "No incidents were recorded." } } @else { (bars(&ranked(incidents, 0..FIRST_MAX))) }
+        @if incidents.is_empty() {
+            p class="note" { "No incidents were recorded." }
+        } @else { (bars(&ranked(incidents, 0..FIRST_MAX))) }
         @if incidents.len() > FIRST_MAX {
             p class="note" {
-                "These are the " (FIRST_MAX) " most severe of " (grouped(incidents.len() as u64)) " incidents. "
+                "These are the " (FIRST_MAX) " most severe of " (
+                    grouped(incidents.len() as u64)
+                ) " incidents. "
                 a href="#other-incidents" { "Show the others" }
             }
         }
@@ -74,9 +89,13 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
             h3 {
                 (advice.setting)
                 @if let Some(value) = &advice.new_value { " = " (truncated(value)) }
-                @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
+                @if let Some(value) = &advice.value {
+                    " " span class="note" { "in this run: " (truncated(value)) }
+                }
             }
-            @if !advice.along.is_empty() { p { "Also set " code { (truncated(&advice.along.join(", "))) } "." } }
+            @if !advice.along.is_empty() {
+                p { "Also set " code { (truncated(&advice.along.join(", "))) } "." }
+            }
             p { (with_code(&advice.change)) }
             p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
             @if let Some(command) = &advice.command { pre { code { (command) } } }
@@ -86,13 +105,23 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
 
 /// A table whose bars share one scale, and its legend.
 fn bars(incidents: &[&Incident]) -> Markup {
-    let scale_ms = incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0);
-    let causes: BTreeSet<Cause> = incidents.iter().flat_map(|incident| &incident.breakdown).map(|segment| segment.cause).collect_tree();
+    let scale_ms = incidents
+        .iter()
+        .map(|incident| incident.longest_outage_ms)
+        .max()
+        .unwrap_or(0);
+    let causes: BTreeSet<Cause> = incidents
+        .iter()
+        .flat_map(|incident| &incident.breakdown)
+        .map(|segment| segment.cause)
+        .collect_tree();
     html! {
         table class="figures incidents" aria-label="Incidents" {
             thead { tr {
                 th scope="col" { "Incident" }
-                @for name in ["Start", "Stalled", "Longest"] { th scope="col" class="number" { (name) } }
+                @for name in ["Start", "Stalled", "Longest"] {
+                    th scope="col" class="number" { (name) }
+                }
                 th scope="col" class="breakdown" { "Longest outage by cause" }
             } }
             tbody { @for incident in incidents { (row(incident, scale_ms)) } }
@@ -101,8 +130,12 @@ fn bars(incidents: &[&Incident]) -> Markup {
             @for cause in causes {
                 li { span class={ "cause cause-" (cause.code()) } {} (cause.label()) }
             }
-            @if incidents.iter().any(|incident| incident.overlap.is_some()) { li { "* an outage spans several incidents" } }
-            @if incidents.iter().any(|incident| incident.never_recovered > 0) { li { "≥ some pairs never recovered" } }
+            @if incidents.iter().any(|incident| incident.overlap.is_some()) {
+                li { "* an outage spans several incidents" }
+            }
+            @if incidents.iter().any(|incident| incident.never_recovered > 0) {
+                li { "≥ some pairs never recovered" }
+            }
         }
     }
 }
@@ -140,7 +173,9 @@ fn stack(incident: &Incident, scale_ms: i64) -> Markup {
             @for (at, &(cause, ms)) in parts.iter().enumerate() {
                 @let before_ms: i64 = parts[..at].iter().map(|(_, ms)| ms).sum();
                 foreignObject x=(percent(before_ms)) width=(percent(ms)) height="100%" {
-                    div class={ "cause cause-" (cause.code()) } title={ (cause.label()) " " (span_ms(ms)) } {
+                    div class={ "cause cause-" (cause.code()) } title={
+                        (cause.label()) " " (span_ms(ms))
+                    } {
                         b { (span_ms(ms)) } " " span { (cause.label()) }
                     }
                 }
@@ -156,7 +191,9 @@ fn explanations(incidents: &[&Incident]) -> Markup {
                 div id=(anchor(incident)) {
                     dt {
                         (truncated(&incident.name)) " "
-                        span class="note" { "incident " (incident.incident) ", at " (moment_ms(incident.start_ms)) }
+                        span class="note" {
+                            "incident " (incident.incident) ", at " (moment_ms(incident.start_ms))
+                        }
                     }
                     dd {
                         p { (with_code(&truncated(&incident.explanation))) }
@@ -165,7 +202,9 @@ fn explanations(incidents: &[&Incident]) -> Markup {
                             @let numbers = joined(&overlap.incidents, ", ");
                             p class="note" {
                                 "An outage of " (span_ms(overlap.outage_ms))
-                                @if overlap.incidents.len() > 1 { " is split between incidents " (truncated(&numbers)) "." }
+                                @if overlap.incidents.len() > 1 {
+                                    " is split between incidents " (truncated(&numbers)) "."
+                                }
                                 @else { " began in the warm-up." }
                             }
                         }
@@ -180,11 +219,20 @@ fn explanations(incidents: &[&Incident]) -> Markup {
 /// Without a stall, they explain nothing, so they start collapsed.
 fn changes(incident: &Incident) -> Markup {
     let list = html! {
-        ul { @for change in &incident.changes { li { span class="note" { (change.time()) } " " (with_code(&truncated(&change.description))) } } }
+        ul {
+            @for change in &incident.changes {
+                li {
+                    span class="note" { (change.time()) }
+                    " " (with_code(&truncated(&change.description)))
+                }
+            }
+        }
     };
     html! {
         @if !incident.changes.is_empty() {
-            @if incident.longest_outage_ms > 0 { div class="changes" { h3 { "What changed" } (list) } }
+            @if incident.longest_outage_ms > 0 {
+                div class="changes" { h3 { "What changed" } (list) }
+            }
             @else { details class="changes" { summary { "What changed" } (list) } }
         }
     }
@@ -192,11 +240,25 @@ fn changes(incident: &Incident) -> Markup {
 
 /// The breakdown as text, since a narrow part of a bar has no room for its label.
 fn sum(incident: &Incident) -> String {
-    joined(incident.by_cause().into_iter().map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms))), " + ")
+    joined(
+        incident
+            .by_cause()
+            .into_iter()
+            .map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms))),
+        " + ",
+    )
 }
 
-/// An incident has a row for the producers, and for each application and consumer group that it affected.
+/// An incident has a row for the producers, and for each application and consumer group that it
+/// affected.
 fn anchor(incident: &Incident) -> String {
-    let group = incident.group.as_ref().filter(|_| incident.is_of_group() || incident.is_of_app);
-    format!("incident-{}{}", incident.incident, group.map(|group| format!("-{group}")).unwrap_or_default())
+    let group = incident
+        .group
+        .as_ref()
+        .filter(|_| incident.is_of_group() || incident.is_of_app);
+    format!(
+        "incident-{}{}",
+        incident.incident,
+        group.map(|group| format!("-{group}")).unwrap_or_default()
+    )
 }

@@ -6,10 +6,21 @@ use maud::{Markup, html};
 pub(crate) fn with_code(text: &str) -> Markup {
     let count = text.matches('`').count();
     // An unmatched backtick means that the text was truncated within a name.
-    let (whole, cut) = if count.is_multiple_of(2) { (text, "") } else { text.split_at(text.rfind('`').unwrap_or(text.len())) };
+    let (whole, cut) = if count.is_multiple_of(2) {
+        (text, "")
+    } else {
+        text.split_at(text.rfind('`').unwrap_or(text.len()))
+    };
     let parts = whole.split('`').enumerate();
-    let mut named: Vec<(bool, &str)> =
-        parts.flat_map(|(at, part)| if at % 2 == 1 { vec![(true, part)] } else { with_partitions(part) }).collect();
+    let mut named: Vec<(bool, &str)> = parts
+        .flat_map(|(at, part)| {
+            if at % 2 == 1 {
+                vec![(true, part)]
+            } else {
+                with_partitions(part)
+            }
+        })
+        .collect();
     named.push((false, cut));
     html! {
         @for (is_name, part) in named { @if is_name { code { (part) } } @else { (part) } }
@@ -28,12 +39,16 @@ fn with_partitions(text: &str) -> Vec<(bool, &str)> {
     parts
 }
 
-/// The byte range of the first partition name: a topic, a slash and digits. The topic must contain a letter, because `1/2` is a fraction.
+/// The byte range of the first partition name: a topic, a slash and digits. The topic must contain
+/// a letter, because `1/2` is a fraction.
 fn partition(text: &str) -> Option<(usize, usize)> {
-    let is_name_char = |character: char| character.is_ascii_alphanumeric() || "._-/".contains(character);
+    let is_name_char =
+        |character: char| character.is_ascii_alphanumeric() || "._-/".contains(character);
     let mut from = 0;
     for word in text.split_inclusive(|character| !is_name_char(character)) {
-        let name = word.trim_end_matches(|character| !is_name_char(character)).trim_end_matches('.');
+        let name = word
+            .trim_end_matches(|character| !is_name_char(character))
+            .trim_end_matches('.');
         let is_partition = name.split_once('/').is_some_and(|(topic, index)| {
             let is_number = !index.is_empty() && index.bytes().all(|byte| byte.is_ascii_digit());
             is_number && topic.contains(|character: char| character.is_ascii_alphabetic())
@@ -47,7 +62,11 @@ fn partition(text: &str) -> Option<(usize, usize)> {
 }
 
 pub(crate) fn list(class: &str, items: &[String]) -> Markup {
-    html! { @if !items.is_empty() { ul class=(class) { @for item in items { li { (with_code(item)) } } } } }
+    html! {
+        @if !items.is_empty() {
+            ul class=(class) { @for item in items { li { (with_code(item)) } } }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -62,11 +81,17 @@ mod tests {
                 "orders/0: 9.0 of 9.3 s, 1/2 stalled, orders-2/13.",
                 "<code>orders/0</code>: 9.0 of 9.3 s, 1/2 stalled, <code>orders-2/13</code>.",
             ),
-            ("leader-of(orders/0) and plans/x.toml", "leader-of(<code>orders/0</code>) and plans/x.toml"),
+            (
+                "leader-of(orders/0) and plans/x.toml",
+                "leader-of(<code>orders/0</code>) and plans/x.toml",
+            ),
             ("a lone ` and <b>`", "a lone <code> and &lt;b&gt;</code>"),
             ("one ` alone", "one ` alone"),
             ("`steady` and `spa…", "<code>steady</code> and `spa…"),
-            ("`<img>` /2 x/ 3/s a/b/1", "<code>&lt;img&gt;</code> /2 x/ 3/s a/b/1"),
+            (
+                "`<img>` /2 x/ 3/s a/b/1",
+                "<code>&lt;img&gt;</code> /2 x/ 3/s a/b/1",
+            ),
             ("", ""),
         ];
         for (text, expected) in table {

@@ -16,10 +16,12 @@ use crate::report::text::table::{Table, Titled};
 /// Maximum number of steps shown. Those with the longest delays are chosen.
 const SHOWN_MAX: usize = 25;
 
-/// Maximum number of stages, and of segments of the longest wait, drawn per step. Enough for more than a dozen nodes and as many groups.
+/// Maximum number of stages, and of segments of the longest wait, drawn per step. Enough for more
+/// than a dozen nodes and as many groups.
 pub(super) const STAGES_MAX: usize = 60;
 
-/// Maximum number of stage rows, and of remarks, per step. Nodes that saw the change at about the same time share a row.
+/// Maximum number of stage rows, and of remarks, per step. Nodes that saw the change at about the
+/// same time share a row.
 const ROWS_MAX: usize = 30;
 
 /// Index of the terminal table's bar column, which the chart replaces.
@@ -30,7 +32,11 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     let shown = shown(findings);
     html! {
         @if shown.iter().any(|layers| layers.waterfall.is_some()) {
-            (placeholder("layers", "Propagation from the step to the first acknowledgement", "layers.csv"))
+            (
+                placeholder(
+                    "layers", "Propagation from the step to the first acknowledgement", "layers.csv"
+                )
+            )
         }
         @for layers in &shown { (step(findings, layers)) }
         (more(findings.layers.len() - shown.len(), "steps with shorter delays"))
@@ -44,16 +50,27 @@ pub(super) fn shown(findings: &Findings) -> Vec<&LayerFinding> {
 
 fn step(findings: &Findings, layers: &LayerFinding) -> Markup {
     let of_step = findings.steps.iter().find(|step| step.step == layers.step);
-    let stages = layers.waterfall.iter().flat_map(|waterfall| &waterfall.stages);
-    let cache_notes = stages.filter(|stage| stage.layer == Layer::ClientCache).map(caches);
+    let stages = layers
+        .waterfall
+        .iter()
+        .flat_map(|waterfall| &waterfall.stages);
+    let cache_notes = stages
+        .filter(|stage| stage.layer == Layer::ClientCache)
+        .map(caches);
     let notes: Vec<String> = cache_notes.chain(layers.remarks.iter().cloned()).collect();
     html! {
         article class="step-layers" id={ "layers-" (layers.step) } {
             h3 { (link(findings, layers.step, &with_code(&truncated(&title(layers, of_step))))) }
-            p class={ "held " (delay_class(layers)) } { (with_code(&truncated(&delay_text(layers)))) }
+            p class={ "held " (delay_class(layers)) } {
+                (with_code(&truncated(&delay_text(layers))))
+            }
             @if let Some(waterfall) = &layers.waterfall { (stages_of(layers, waterfall)) }
             @if !notes.is_empty() {
-                ul class="remarks" { @for note in notes.iter().take(ROWS_MAX) { li { (with_code(&truncated(note))) } } }
+                ul class="remarks" {
+                    @for note in notes.iter().take(ROWS_MAX) {
+                        li { (with_code(&truncated(note))) }
+                    }
+                }
                 (more(notes.len().saturating_sub(ROWS_MAX), "notes"))
             }
         }
@@ -65,7 +82,14 @@ fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
     html! {
         details class="stages" {
             summary { "Stages" }
-            (table(&Titled::new("Time from the step until each layer showed the change", without_bars(&rows)), TableAttrs::NONE))
+            (
+                table(
+                    &Titled::new(
+                        "Time from the step until each layer showed the change", without_bars(&rows)
+                    ),
+                    TableAttrs::NONE
+                )
+            )
             (more(rows.rows().len().saturating_sub(ROWS_MAX), "stages"))
         }
     }

@@ -6,9 +6,10 @@
 //!                             assets (CSS, JavaScript, embedded) -----------> /
 //! ```
 //!
-//! The output is deterministic and bounded in size. Every name from the plan or the cluster is escaped, and a Content-Security-Policy
-//! allows only the embedded scripts. The scripts in `assets/` draw the charts. The comparison report (`compare::html`) uses the same frame,
-//! tables and assets.
+//! The output is deterministic and bounded in size. Every name from the plan or the cluster is
+//! escaped, and a Content-Security-Policy allows only the embedded scripts. The scripts in
+//! `assets/` draw the charts. The comparison report (`compare::html`) uses the same frame, tables
+//! and assets.
 
 pub(super) mod about;
 pub(super) mod apps;
@@ -64,7 +65,12 @@ pub(crate) struct Content<'a> {
 pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
     let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
-    let input = Input { content, problems: &findings.problems, headline: &Headline::of(findings), incidents: &rows };
+    let input = Input {
+        content,
+        problems: &findings.problems,
+        headline: &Headline::of(findings),
+        incidents: &rows,
+    };
     let page = HtmlPage {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),

@@ -1,4 +1,5 @@
-//! The first screen of a run's page: the worst problem, key numbers, the timeline and the most severe incidents.
+//! The first screen of a run's page: the worst problem, key numbers, the timeline and the most
+//! severe incidents.
 
 use maud::{Markup, html};
 
@@ -12,13 +13,29 @@ use crate::report::headline::HeadlineRow;
 use crate::report::text::apps;
 use crate::report::text::table::Titled;
 
-pub(crate) fn section(input @ Input { content, headline, incidents, .. }: Input<'_>) -> Markup {
+pub(crate) fn section(
+    input @ Input {
+        content,
+        headline,
+        incidents,
+        ..
+    }: Input<'_>,
+) -> Markup {
     let findings = content.findings;
     html! {
         (problems::first(input))
-        (table(&Titled::new("Applications", apps::overview(findings)), TableAttrs::with_id("table-applications")))
-        @if !headline.rows.is_empty() { dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } } }
-        @if has_load(content) && !problems::has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) }
+        (
+            table(
+                &Titled::new("Applications", apps::overview(findings)),
+                TableAttrs::with_id("table-applications")
+            )
+        )
+        @if !headline.rows.is_empty() {
+            dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } }
+        }
+        @if has_load(content) && !problems::has_timeline(input) {
+            (placeholder("records", "Timeline", "seconds.csv"))
+        }
         (incidents::overview(incidents))
         @if shows_latency(incidents) { (latency(content)) }
     }
@@ -35,16 +52,23 @@ pub(super) fn shows_latency(incidents: &[Incident]) -> bool {
 
 pub(super) fn latency(content: Content<'_>) -> Markup {
     html! {
-        @if !content.series.percentiles.is_empty() { (placeholder("latency", "Latency over time", "seconds.csv")) }
+        @if !content.series.percentiles.is_empty() {
+            (placeholder("latency", "Latency over time", "seconds.csv"))
+        }
     }
 }
 
-/// A leading number is set in large type. Each clause is one box, so that lines break between clauses and a number stays with its unit.
+/// A leading number is set in large type. Each clause is one box, so that lines break between
+/// clauses and a number stays with its unit.
 pub(crate) fn key_number(row: &HeadlineRow) -> Markup {
     let text = truncated(&row.text);
-    let leading = text.split_once(' ').filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
+    let leading = text
+        .split_once(' ')
+        .filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
     let rest = leading.map_or(text.as_str(), |(_, rest)| rest);
-    let mut clauses = rest.split_inclusive(", ").flat_map(|part| part.split_inclusive("; "));
+    let mut clauses = rest
+        .split_inclusive(", ")
+        .flat_map(|part| part.split_inclusive("; "));
     let first = clauses.next().unwrap_or_default();
     html! {
         div class=[row.is_alarming.then_some("alarming")] {

@@ -18,20 +18,37 @@ const OPEN_MAX: usize = 6;
 const SHOWN_MAX: usize = 50;
 
 fn app_of<'a>(problem: &Problem, input: Input<'a>) -> Option<&'a App> {
-    input.content.findings.apps.iter().find(|app| app.is_process() && problem.clients.first() == Some(&app.name))
+    input
+        .content
+        .findings
+        .apps
+        .iter()
+        .find(|app| app.is_process() && problem.clients.first() == Some(&app.name))
 }
 
 /// Whether the worst problem has the timeline of the plan's own clients beside it.
 pub(super) fn has_timeline(input: Input<'_>) -> bool {
-    overview::has_load(input.content) && input.problems.first().is_some_and(|first| app_of(first, input).is_none())
+    overview::has_load(input.content)
+        && input
+            .problems
+            .first()
+            .is_some_and(|first| app_of(first, input).is_none())
 }
 
 /// The header of the page has its effect, unless it sums up several problems.
 pub(super) fn first(input: Input<'_>) -> Markup {
-    let Some((problem, (_, is_in_header))) = input.problems.first().zip(worst(input.content.findings)) else { return html! {} };
+    let Some((problem, (_, is_in_header))) =
+        input.problems.first().zip(worst(input.content.findings))
+    else {
+        return html! {};
+    };
     let chart = match app_of(problem, input) {
         Some(app) => apps::progress(app),
-        None => html! { @if has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) } },
+        None => {
+            html! {
+                @if has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) }
+            }
+        }
     };
     block(problem, !is_in_header, &chart)
 }
@@ -39,14 +56,22 @@ pub(super) fn first(input: Input<'_>) -> Markup {
 pub(crate) fn others(input: Input<'_>) -> Markup {
     let problems = &input.problems[..input.problems.len().min(SHOWN_MAX)];
     let numbered = |at: usize| {
-        let is_first_of_client = problems[..at].iter().all(|earlier| earlier.clients.first() != problems[at].clients.first());
-        let chart = app_of(&problems[at], input).filter(|_| is_first_of_client && at < OPEN_MAX).map(apps::progress);
+        let is_first_of_client = problems[..at]
+            .iter()
+            .all(|earlier| earlier.clients.first() != problems[at].clients.first());
+        let chart = app_of(&problems[at], input)
+            .filter(|_| is_first_of_client && at < OPEN_MAX)
+            .map(apps::progress);
         block(&problems[at], true, &chart.unwrap_or_default())
     };
     html! {
         @for at in 1..problems.len().min(OPEN_MAX) { (numbered(at)) }
         @if problems.len() > OPEN_MAX {
-            details { summary { (problems.len() - OPEN_MAX) " more" } @for at in OPEN_MAX..problems.len() { (numbered(at)) } }
+            details {
+                summary {
+                    (problems.len() - OPEN_MAX) " more"
+                } @for at in OPEN_MAX..problems.len() { (numbered(at)) }
+            }
         }
         (more(input.problems.len() - problems.len(), "problems"))
     }
@@ -54,14 +79,21 @@ pub(crate) fn others(input: Input<'_>) -> Markup {
 
 /// Whether an application's timeline stands beside a problem.
 pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
-    problems.iter().take(OPEN_MAX).any(|problem| problem.clients.first() == Some(&app.name))
+    problems
+        .iter()
+        .take(OPEN_MAX)
+        .any(|problem| problem.clients.first() == Some(&app.name))
 }
 
 pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
     let shown = problem.shown_observations(Detail::BRIEF);
     let all = problem.shown_observations(Detail::FULL);
     let rows = |observations: &[ProblemObservation]| {
-        html! { @for one in observations { dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) } } }
+        html! {
+            @for one in observations {
+                dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) }
+            }
+        }
     };
     let (first_fix, other_fixes) = problem.fixes.split_at(problem.fixes.len().min(1));
     html! {
@@ -70,11 +102,23 @@ pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Mark
                 @if has_effect { h3 { (with_code(&capitalize(&problem.effect))) } }
                 dl {
                     (rows(&shown))
-                    @if let Some(cause) = problem.cause_sentence() { dt { b { "Cause" } } dd { (with_code(&cause)) } }
+                    @if let Some(cause) = problem.cause_sentence() {
+                        dt { b { "Cause" } } dd { (with_code(&cause)) }
+                    }
                     @for advice in first_fix { (fix(advice)) }
                 }
-                @if !other_fixes.is_empty() { details { summary { "Other fixes" } dl { @for advice in other_fixes { (fix(advice)) } } } }
-                @if all.len() > shown.len() { details { summary { "All observations" } dl { (rows(&all[..all.len().min(SHOWN_MAX)])) } } }
+                @if !other_fixes.is_empty() {
+                    details {
+                        summary { "Other fixes" }
+                        dl { @for advice in other_fixes { (fix(advice)) } }
+                    }
+                }
+                @if all.len() > shown.len() {
+                    details {
+                        summary { "All observations" }
+                        dl { (rows(&all[..all.len().min(SHOWN_MAX)])) }
+                    }
+                }
             }
             (chart)
         }
@@ -85,7 +129,9 @@ fn fix(advice: &Advice) -> Markup {
     html! {
         dt { b { "Fix" } }
         dd class="fix" {
-            (with_code(&instruction(advice))) " " span class="note" { (with_code(&advice.trade_off)) }
+            (with_code(&instruction(advice))) " " span class="note" {
+                (with_code(&advice.trade_off))
+            }
             @if let Some(command) = &advice.command { pre { code { (command) } } }
         }
     }

@@ -1,4 +1,5 @@
-//! The chapters of a run's page, filled from [`SECTIONS`], and the small sections that only the page has.
+//! The chapters of a run's page, filled from [`SECTIONS`], and the small sections that only the
+//! page has.
 
 use std::cmp::Reverse;
 
@@ -57,24 +58,46 @@ pub(crate) struct Input<'a> {
     pub(crate) incidents: &'a [Incident],
 }
 
-pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::HtmlSection> {
-    let body = |id| html! { @for section in SECTIONS.iter().filter(|section| section.chapter() == Some(id)) { (markup(section, input)) } };
-    chapters.iter().map(|&(id, title)| (id, title, body(id))).collect()
+pub(super) fn chapters(
+    chapters: &[(&'static str, &'static str)],
+    input: Input<'_>,
+) -> Vec<frame::HtmlSection> {
+    let body = |id| {
+        html! {
+            @for section in SECTIONS.iter().filter(
+                |section| section.chapter() == Some(id)
+            ) { (markup(section, input)) }
+        }
+    };
+    chapters
+        .iter()
+        .map(|&(id, title)| (id, title, body(id)))
+        .collect()
 }
 
 fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup {
     match section {
         Section::Table(_, id, of) => table(&of(content.findings), TableAttrs::with_id(id)),
         Section::Tables(_, of) => {
-            html! { @for (id, titled) in of(content.findings) { (table(&titled, TableAttrs::with_id(id))) } }
+            html! {
+                @for (id, titled) in of(content.findings) {
+                    (table(&titled, TableAttrs::with_id(id)))
+                }
+            }
         }
         Section::Html(_, render) => render(input),
-        Section::Chart(_, name, caption, file, has_data) => html! { @if has_data(content) { (placeholder(name, caption, file)) } },
+        Section::Chart(_, name, caption, file, has_data) => {
+            html! { @if has_data(content) { (placeholder(name, caption, file)) } }
+        }
         Section::Text(_) => Markup::default(),
     }
 }
 
-pub(crate) fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
+pub(crate) fn latency(
+    Input {
+        content, incidents, ..
+    }: Input<'_>,
+) -> Markup {
     html! { @if !overview::shows_latency(incidents) { (overview::latency(content)) } }
 }
 
@@ -87,7 +110,12 @@ pub(crate) fn has_partitions(content: Content<'_>) -> bool {
 }
 
 pub(crate) fn has_requests(Content { series, .. }: Content<'_>) -> bool {
-    series.timeline.groups.iter().any(|group| group.requests.is_some()) || !series.timeline.requesters.is_empty()
+    series
+        .timeline
+        .groups
+        .iter()
+        .any(|group| group.requests.is_some())
+        || !series.timeline.requesters.is_empty()
 }
 
 pub(crate) fn has_caches(Content { series, .. }: Content<'_>) -> bool {
@@ -95,18 +123,36 @@ pub(crate) fn has_caches(Content { series, .. }: Content<'_>) -> bool {
 }
 
 pub(crate) fn has_first_ack(content: Content<'_>) -> bool {
-    content.findings.groups.iter().any(|group| group.first_ack_stages_ms.acknowledged.is_some())
+    content
+        .findings
+        .groups
+        .iter()
+        .any(|group| group.first_ack_stages_ms.acknowledged.is_some())
 }
 
 pub(crate) fn has_generator(content: Content<'_>) -> bool {
-    content.series.timeline.generator.rss_bytes.iter().any(Option::is_some)
+    content
+        .series
+        .timeline
+        .generator
+        .rss_bytes
+        .iter()
+        .any(Option::is_some)
 }
 
 /// Maximum number of error kinds shown. Those with the highest counts are chosen.
 const ERRORS_MAX: usize = 300;
 
 pub(crate) fn errors(content: Content<'_>) -> Markup {
-    let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
+    let mut rows = Table::new(&[
+        "<group",
+        "<kind",
+        "code",
+        "count",
+        "first",
+        "last",
+        "<first message",
+    ]);
     let mut sums: Vec<_> = content.errors.sums().collect();
     let omitted = sums.len().saturating_sub(ERRORS_MAX);
     sums.order_by_key(|(_, sum)| Reverse(sum.count));
@@ -130,8 +176,16 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
 }
 
 pub(crate) fn probes(findings: &Findings) -> Markup {
-    let of = |found| probe_costs(found).into_iter().chain(fast_poll_timeouts(found)).collect();
-    lines("Probes", &findings.probes.as_ref().map_or_else(Vec::new, of))
+    let of = |found| {
+        probe_costs(found)
+            .into_iter()
+            .chain(fast_poll_timeouts(found))
+            .collect()
+    };
+    lines(
+        "Probes",
+        &findings.probes.as_ref().map_or_else(Vec::new, of),
+    )
 }
 
 pub(crate) fn lines(title: &str, lines: &[String]) -> Markup {

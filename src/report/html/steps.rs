@@ -16,7 +16,11 @@ use crate::report::text::steps::{self, is_listed};
 const STEPS: TableAttrs = TableAttrs {
     id: Some("table-steps"),
     row_id: |row| (!row[0].is_empty()).then(|| format!("step-{}", row[0])),
-    row_class: |row| row.last().filter(|outcome| !outcome.is_empty() && *outcome != "done").map(|_| "bad"),
+    row_class: |row| {
+        row.last()
+            .filter(|outcome| !outcome.is_empty() && *outcome != "done")
+            .map(|_| "bad")
+    },
 };
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
@@ -27,14 +31,22 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
         (table(&steps::steps(findings, |step| shown.contains(&step.step)), STEPS))
         (more(all - shown.len(), "steps with shorter outages"))
         @if !content.series.outages.steps.is_empty() {
-            (placeholder("outages", "Outages by producer and partition, for each step", "recovery.csv"))
+            (
+                placeholder(
+                    "outages", "Outages by producer and partition, for each step", "recovery.csv"
+                )
+            )
         }
     }
 }
 
 /// The steps that fit in the table: unsuccessful ones first, then by longest outage.
 fn shown(findings: &Findings) -> BTreeSet<u32> {
-    let mut order: Vec<&StepFinding> = findings.steps.iter().filter(|step| is_listed(step)).collect();
+    let mut order: Vec<&StepFinding> = findings
+        .steps
+        .iter()
+        .filter(|step| is_listed(step))
+        .collect();
     order.order_by_key(|step| Reverse((step.outcome.as_deref() != Some("done"), longest_ms(step))));
     let mut rows_left = ROWS_MAX;
     let fits = |step: &&StepFinding| {
@@ -43,17 +55,28 @@ fn shown(findings: &Findings) -> BTreeSet<u32> {
         rows_left = rows_left.saturating_sub(rows);
         fits
     };
-    order.into_iter().take_while(fits).map(|step| step.step).collect_tree()
+    order
+        .into_iter()
+        .take_while(fits)
+        .map(|step| step.step)
+        .collect_tree()
 }
 
 /// A step's name, linked to its row if it has one.
 pub(super) fn link(findings: &Findings, step: u32, name: &Markup) -> Markup {
     html! {
-        @if shown(findings).contains(&step) { a href={ "#step-" (step) } { (name) } } @else { (name) }
+        @if shown(findings).contains(&step) {
+            a href={ "#step-" (step) } { (name) }
+        } @else { (name) }
     }
 }
 
 /// The longest outage of any group; 0 if there was none.
 fn longest_ms(step: &StepFinding) -> i64 {
-    step.outages.iter().filter_map(|outage| outage.outage_ms).map(|spread| spread.max).max().unwrap_or(0)
+    step.outages
+        .iter()
+        .filter_map(|outage| outage.outage_ms)
+        .map(|spread| spread.max)
+        .max()
+        .unwrap_or(0)
 }

@@ -11,7 +11,9 @@ const SHOWN_MAX: usize = 200;
 pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     html! {
         @if !items.is_empty() {
-            ul class=(class) { @for item in items.iter().take(SHOWN_MAX) { li { (with_code(&truncated(item))) } } }
+            ul class=(class) {
+                @for item in items.iter().take(SHOWN_MAX) { li { (with_code(&truncated(item))) } }
+            }
             (more(items.len().saturating_sub(SHOWN_MAX), what))
         }
     }
@@ -24,8 +26,18 @@ pub(crate) fn verdict(findings: &Findings) -> Markup {
             div class="scroll" tabindex="0" role="region" aria-label="Expectations" {
                 table class="figures" id="table-expectations" {
                     caption { "Expectations" }
-                    thead { tr { th scope="col" class="text" { "expected" } th scope="col" class="text" { "outcome" } th scope="col" class="text" { "measured" } } }
-                    tbody { @for expectation in findings.expectations.iter().take(SHOWN_MAX) { (expectation_row(expectation)) } }
+                    thead {
+                        tr {
+                            th scope="col" class="text" { "expected" }
+                            th scope="col" class="text" { "outcome" }
+                            th scope="col" class="text" { "measured" }
+                        }
+                    }
+                    tbody {
+                        @for expectation in findings.expectations.iter().take(SHOWN_MAX) {
+                            (expectation_row(expectation))
+                        }
+                    }
                 }
             }
             (more(findings.expectations.len().saturating_sub(SHOWN_MAX), "expectations"))

@@ -1,4 +1,5 @@
-//! Charts of lines on the page's time axis. Each figure carries its own data, and `js/lines.js` draws it with the faults.
+//! Charts of lines on the page's time axis. Each figure carries its own data, and `js/lines.js`
+//! draws it with the faults.
 
 use maud::{Markup, html};
 use serde_json::json;
@@ -24,16 +25,28 @@ pub(super) enum Unit {
 pub(super) fn time_chart(title: &str, unit: Unit, file: &str, lines: &[Line]) -> Markup {
     let thinned = |(name, points): &Line| {
         let step = points.len().div_ceil(POINTS_MAX).max(1);
-        let kept = points.iter().enumerate().filter(|(at, _)| at % step == 0 || at + 1 == points.len());
+        let kept = points
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| at % step == 0 || at + 1 == points.len());
         json!({"name": name, "points": Vec::from_iter(kept.map(|(_, point)| point))})
     };
-    let lines = Vec::from_iter(lines.iter().filter(|(_, points)| !points.is_empty()).map(thinned));
+    let lines = Vec::from_iter(
+        lines
+            .iter()
+            .filter(|(_, points)| !points.is_empty())
+            .map(thinned),
+    );
     html! {
         @if !lines.is_empty() {
-            figure class="chart" data-chart="lines" data-lines=(json!({"unit": unit, "lines": lines})) {
+            figure class="chart" data-chart="lines" data-lines=(
+                json!({"unit": unit, "lines": lines})
+            ) {
                 figcaption { (title) }
                 div class="plot" {}
-                p class="note without-script" { "This chart requires JavaScript. Its data is in " (file) "." }
+                p class="note without-script" {
+                    "This chart requires JavaScript. Its data is in " (file) "."
+                }
             }
         }
     }

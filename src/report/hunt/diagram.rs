@@ -9,9 +9,18 @@ pub(super) fn diagram(sequence: &[Message]) -> Markup {
     html! {
         table class="sequence" {
             caption { "Requests and responses around the fault" }
-            thead { tr { th scope="col" { "time" } th scope="col" { "process" } th scope="col" { "exchange" } th scope="col" { "broker" } } }
+            thead {
+                tr {
+                    th scope="col" { "time" }
+                    th scope="col" { "process" }
+                    th scope="col" { "exchange" }
+                    th scope="col" { "broker" }
+                }
+            }
             tbody { @for message in sequence { @match message {
-                Message::Exchange { at_ms, instance, broker, api, response, is_success, count } => tr {
+                Message::Exchange {
+                    at_ms, instance, broker, api, response, is_success, count
+                } => tr {
                     td { (time(at_ms)) }
                     td { "app/" (instance) }
                     td class="arrows" {
@@ -20,7 +29,9 @@ pub(super) fn diagram(sequence: &[Message]) -> Markup {
                     }
                     td { (broker) @if *count > 1 { ", …" } }
                 },
-                Message::Fault { at_ms, description } => tr class="fault" { td { (time(at_ms)) } td colspan="3" { "Fault: " (description) } },
+                Message::Fault { at_ms, description } => tr class="fault" {
+                    td { (time(at_ms)) } td colspan="3" { "Fault: " (description) }
+                },
                 Message::Omitted { count } => tr { td {} td colspan="3" { (count) " more rows" } },
             } } }
         }

@@ -16,12 +16,24 @@ use crate::report::html::inline_code::{list, with_code};
 use crate::report::html::problems::block;
 
 pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
-    let all = |findings: &[Finding]| html! { @for (one, number) in findings.iter().zip(1..) { (finding(one, problems.of(one), number, folder)) } };
-    let notes: Vec<String> = summary.remarks.iter().map(|note| format!("The application {note}.")).collect();
+    let all = |findings: &[Finding]| {
+        html! {
+            @for (one, number) in findings.iter().zip(1..) {
+                (finding(one, problems.of(one), number, folder))
+            }
+        }
+    };
+    let notes: Vec<String> = summary
+        .remarks
+        .iter()
+        .map(|note| format!("The application {note}."))
+        .collect();
     let header = html! {
         h1 { "Hunt" }
         (badge(summary.verdict))
-        p class="facts" { (headline(summary)) ". " (coverage(summary)) ". Seed " (summary.seed) "." }
+        p class="facts" {
+            (headline(summary)) ". " (coverage(summary)) ". Seed " (summary.seed) "."
+        }
     };
     let sections = vec![
         ("reasons", "Reasons", list("lines", &summary.reasons)),
@@ -30,24 +42,41 @@ pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> Str
         ("unconfirmed", "Unconfirmed", all(&summary.unconfirmed)),
         ("coverage", "APIs and faults", map(&summary.coverage)),
         ("notes", "Notes", list("lines", &notes)),
-        ("not-judged", "Not judged from the wire", list("lines", &summary.not_judged)),
+        (
+            "not-judged",
+            "Not judged from the wire",
+            list("lines", &summary.not_judged),
+        ),
     ];
-    static_page(format!("Hunt: {}", summary.verdict.word()), header, sections, None)
+    static_page(
+        format!("Hunt: {}", summary.verdict.word()),
+        header,
+        sections,
+        None,
+    )
 }
 
 fn finding(finding: &Finding, problem: Option<&Problem>, number: u32, folder: &Path) -> Markup {
     html! {
         h3 { (number) ". " (finding.verdict.word()) ": " (finding.description) }
-        @if let Some(problem) = problem { (block(problem, true, &html! {})) } @else { p { (with_code(&finding.detail)) "." } }
+        @if let Some(problem) = problem { (block(problem, true, &html! {})) } @else {
+            p { (with_code(&finding.detail)) "." }
+        }
         p {
             (repeats(finding)) " " code { (command(finding, folder)) } " · "
-            a href={ (trial_folder(finding.trial)) "/report.html" } { "report of trial " (finding.trial) }
+            a href={
+                (trial_folder(finding.trial)) "/report.html"
+            } { "report of trial " (finding.trial) }
         }
-        @if !finding.also.is_empty() { p { "The same symptom was also seen after:" } (list("lines", &finding.also)) }
+        @if !finding.also.is_empty() {
+            p { "The same symptom was also seen after:" } (list("lines", &finding.also))
+        }
         div class="evidence" {
             @if !finding.evidence.sequence.is_empty() { (diagram(&finding.evidence.sequence)) }
             @if !finding.evidence.log.is_empty() {
-                figure { figcaption { "The application's log" } pre { (finding.evidence.log.join("\n")) } }
+                figure {
+                    figcaption { "The application's log" } pre { (finding.evidence.log.join("\n")) }
+                }
             }
         }
     }
@@ -65,7 +94,8 @@ pub(super) fn result_label(result: FaultResult) -> &'static str {
     }
 }
 
-/// A cell stands for a fault in all phases and pairs. It shows the worst result, and how many of them were tried.
+/// A cell stands for a fault in all phases and pairs. It shows the worst result, and how many of
+/// them were tried.
 fn map(cells: &[FaultCoverage]) -> Markup {
     let apis: BTreeSet<&str> = cells.iter().map(|cell| cell.api.as_str()).collect_tree();
     let mut rows: BTreeMap<&str, Vec<&FaultCoverage>> = BTreeMap::new();
@@ -74,13 +104,30 @@ fn map(cells: &[FaultCoverage]) -> Markup {
     }
     html! {
         @if !cells.is_empty() {
-            p class="note" { "Each cell shows the worst result, and how many of its phases and pairs were tried. Its tooltip lists them." }
+            p class="note" {
+                "Each cell shows the worst result, and how many of its phases and pairs were \
+                 tried. Its tooltip lists them."
+            }
             div class="scroll" tabindex="0" role="region" aria-label="APIs and faults" {
                 table class="figures coverage" {
-                    thead { tr { th scope="col" class="text" { "fault" } @for api in &apis { th scope="col" class="text" { (api) } } } }
+                    thead {
+                        tr {
+                            th scope="col" class="text" { "fault" } @for api in &apis {
+                                th scope="col" class="text" { (api) }
+                            }
+                        }
+                    }
                     tbody { @for (fault, row) in &rows { tr {
                         th scope="row" class="text" { (fault) }
-                        @for api in &apis { (cell(&Vec::from_iter(row.iter().copied().filter(|cell| cell.api == *api)))) }
+                        @for api in &apis {
+                            (
+                                cell(
+                                    &Vec::from_iter(
+                                        row.iter().copied().filter(|cell| cell.api == *api)
+                                    )
+                                )
+                            )
+                        }
                     } } }
                 }
             }
@@ -89,14 +136,27 @@ fn map(cells: &[FaultCoverage]) -> Markup {
 }
 
 fn cell(cells: &[&FaultCoverage]) -> Markup {
-    let Some(worst) = cells.iter().map(|cell| cell.result).min() else { return html! { td {} } };
-    let tried = cells.iter().filter(|cell| cell.result <= FaultResult::Held).count();
-    let details: Vec<String> = cells.iter().map(|cell| format!("{}: {}", result_label(cell.result), cell.description)).collect();
+    let Some(worst) = cells.iter().map(|cell| cell.result).min() else {
+        return html! { td {} };
+    };
+    let tried = cells
+        .iter()
+        .filter(|cell| cell.result <= FaultResult::Held)
+        .count();
+    let details: Vec<String> = cells
+        .iter()
+        .map(|cell| format!("{}: {}", result_label(cell.result), cell.description))
+        .collect();
     let class = match worst {
         FaultResult::Broke => "broke",
         FaultResult::Unconfirmed | FaultResult::Slow | FaultResult::StoppedByDesign => "doubtful",
         FaultResult::Held => "held",
         FaultResult::NeverFired | FaultResult::NotTried => "untried",
     };
-    html! { td class={ "text " (class) } title=(details.join("\n")) { (result_label(worst)) @if tried > 0 && cells.len() > 1 { " " (tried) "/" (cells.len()) } } }
+    html! {
+        td class={ "text " (class) }
+        title=(details.join("\n")) {
+            (result_label(worst)) @if tried > 0 && cells.len() > 1 { " " (tried) "/" (cells.len()) }
+        }
+    }
 }

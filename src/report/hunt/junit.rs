@@ -1,5 +1,5 @@
-//! `hunt.xml`: a test case for the whole hunt, and one for each fault. A fault fails only for a confirmed symptom, and is skipped without a
-//! result.
+//! `hunt.xml`: a test case for the whole hunt, and one for each fault. A fault fails only for a
+//! confirmed symptom, and is skipped without a result.
 
 use super::Problems;
 use crate::analyze::findings::Verdict;
@@ -9,10 +9,21 @@ use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
 
 pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
     let message = |one: &Finding| {
-        let detail = problems.of(one).map_or_else(|| one.detail.clone(), Problem::one_line);
-        format!("{}\n{detail}\n{} Plan: {}", one.description, super::repeats(one), one.plan)
+        let detail = problems
+            .of(one)
+            .map_or_else(|| one.detail.clone(), Problem::one_line);
+        format!(
+            "{}\n{detail}\n{} Plan: {}",
+            one.description,
+            super::repeats(one),
+            one.plan
+        )
     };
-    let findings = summary.findings.iter().chain(&summary.unconfirmed).map(message);
+    let findings = summary
+        .findings
+        .iter()
+        .chain(&summary.unconfirmed)
+        .map(message);
     let text = Vec::from_iter(findings.chain(summary.reasons.iter().cloned())).join("\n\n");
     let whole = match summary.verdict {
         Verdict::Pass => None,
@@ -20,7 +31,8 @@ pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
         Verdict::Unknown => Some((ERROR, text)),
         Verdict::Interrupted => Some((ERROR, format!("the hunt was interrupted\n{text}"))),
     };
-    let cases = std::iter::once(("the hunt found no problem", whole)).chain(summary.coverage.iter().map(case));
+    let cases = std::iter::once(("the hunt found no problem", whole))
+        .chain(summary.coverage.iter().map(case));
     suites(&[("hunt", cases.collect())])
 }
 
@@ -30,5 +42,8 @@ fn case(cell: &FaultCoverage) -> Case<'_> {
         FaultResult::Slow | FaultResult::StoppedByDesign | FaultResult::Held => None,
         FaultResult::Unconfirmed | FaultResult::NeverFired | FaultResult::NotTried => Some(SKIPPED),
     };
-    (&cell.description, kind.map(|kind| (kind, super::html::result_label(cell.result).to_owned())))
+    (
+        &cell.description,
+        kind.map(|kind| (kind, super::html::result_label(cell.result).to_owned())),
+    )
 }

@@ -20,7 +20,8 @@ struct Run {
 
 impl Problems {
     pub(crate) fn add(&mut self, trial: u32, run_json: &str) -> serde_json::Result<()> {
-        let Run { mut problems } = serde_json::from_str(&run_json.replace(&trial_namespace(trial), ""))?;
+        let Run { mut problems } =
+            serde_json::from_str(&run_json.replace(&trial_namespace(trial), ""))?;
         // A trial's plan is not a file that `chaos compare` could read.
         for fix in problems.iter_mut().flat_map(|problem| &mut problem.fixes) {
             fix.command = None;
@@ -31,7 +32,10 @@ impl Problems {
 
     /// The worst problem of its trial that is of its kind.
     pub(super) fn of(&self, finding: &Finding) -> Option<&Problem> {
-        self.0.get(&finding.trial)?.iter().find(|problem| kinds(finding.symptom).contains(&problem.kind))
+        self.0
+            .get(&finding.trial)?
+            .iter()
+            .find(|problem| kinds(finding.symptom).contains(&problem.kind))
     }
 }
 
@@ -40,9 +44,13 @@ fn kinds(symptom: SymptomKind) -> &'static [Kind] {
         SymptomKind::CrashLoop | SymptomKind::Crash => &[Kind::Crash],
         SymptomKind::Hang => &[Kind::Hang],
         SymptomKind::Loss | SymptomKind::Skipped => &[Kind::Lost],
-        SymptomKind::BrokenGuarantee => &[Kind::Lost, Kind::Reordered, Kind::Duplicated, Kind::NotMet],
+        SymptomKind::BrokenGuarantee => {
+            &[Kind::Lost, Kind::Reordered, Kind::Duplicated, Kind::NotMet]
+        }
         SymptomKind::CheckFailed => &[Kind::NotMet],
         SymptomKind::FailedSends => &[Kind::Failed, Kind::ClientBug],
-        SymptomKind::Repeated | SymptomKind::RequestLoop | SymptomKind::ClientBug => &[Kind::ClientBug],
+        SymptomKind::Repeated | SymptomKind::RequestLoop | SymptomKind::ClientBug => {
+            &[Kind::ClientBug]
+        }
     }
 }

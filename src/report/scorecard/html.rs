@@ -1,4 +1,5 @@
-//! `scorecard.html`: a self-contained page with the frame and styles of a run's report. It needs no scripts.
+//! `scorecard.html`: a self-contained page with the frame and styles of a run's report. It needs no
+//! scripts.
 
 use maud::{Markup, html};
 
@@ -15,26 +16,52 @@ impl Scorecard {
     /// The whole page. It links to the runs' reports by relative paths.
     pub(crate) fn html(&self) -> String {
         let runs = html! {
-            @if !self.runs.is_empty() { ul class="lines" { @for run in &self.runs { li { a href={ (run) "/report.html" } { (run) } } } } }
+            @if !self.runs.is_empty() {
+                ul class="lines" {
+                    @for run in &self.runs { li { a href={ (run) "/report.html" } { (run) } } }
+                }
+            }
         };
         let legend = html! {
-            ul class="lines" { @for fault in &self.faults { li { strong { (fault.name) } ": " (fault.description) } } }
+            ul class="lines" {
+                @for fault in &self.faults {
+                    li { strong { (fault.name) } ": " (fault.description) }
+                }
+            }
             @for note in LEGEND { p class="note" { (with_code(note)) } }
         };
         let header = html! { h1 { "Scorecard" } (badge(self.verdict))
-        @if let Some(worst) = self.worst() { p class="worst" { @if self.verdict == Verdict::Pass { "but " } (with_code(&worst)) } }
+        @if let Some(worst) = self.worst() {
+            p class="worst" { @if self.verdict == Verdict::Pass { "but " } (with_code(&worst)) }
+        }
         p class="facts" { (self.subtitle()) } };
         let sections = vec![
-            ("problems", "Problems", html! { @for problem in self.blocks() { (block(&problem, true, &Markup::default())) } }),
+            (
+                "problems",
+                "Problems",
+                html! {
+                    @for problem in self.blocks() { (block(&problem, true, &Markup::default())) }
+                },
+            ),
             ("outages", "Outages", self.outage_table()),
             ("totals", "Totals", table(&self.totals(), TableAttrs::NONE)),
             ("findings", "Findings", list("lines", &self.findings())),
-            ("warnings", "Warnings", list("warnings", &self.all_warnings())),
+            (
+                "warnings",
+                "Warnings",
+                list("warnings", &self.all_warnings()),
+            ),
             ("legend", "Legend", legend),
             ("runs", "Runs", runs),
         ];
-        let remark = html! { "Run " code { "chaos suite --report" } " on this directory to regenerate it." };
-        static_page(format!("Scorecard: {}", self.verdict.word()), header, sections, Some(remark))
+        let remark =
+            html! { "Run " code { "chaos suite --report" } " on this directory to regenerate it." };
+        static_page(
+            format!("Scorecard: {}", self.verdict.word()),
+            header,
+            sections,
+            Some(remark),
+        )
     }
 
     fn outage_table(&self) -> Markup {
@@ -46,16 +73,22 @@ impl Scorecard {
                         thead { tr {
                             th scope="col" class="text" { "application" }
                             th scope="col" class="text" { "verdict" }
-                            @for fault in &self.faults { th scope="col" class="number" title=(fault.description) { (fault.name) } }
+                            @for fault in &self.faults {
+                                th scope="col" class="number" title=(fault.description) { (fault.name) }
+                            }
                         } }
                         tbody { @for app in &self.apps { tr {
                             th scope="row" class="text" { (app.name) }
-                            td class={ "text " (tone(Some(app.verdict)).unwrap_or("met")) } { (app.verdict.word()) }
+                            td class={
+                                "text " (tone(Some(app.verdict)).unwrap_or("met"))
+                            } { (app.verdict.word()) }
                             @for cell in &app.faults {
                                 @let detail = cell.detail(app.trusted_runs);
                                 td class={ "number " (tone(cell.verdict).unwrap_or("")) } {
                                     (cell.summary(app.trusted_runs))
-                                    @if !detail.is_empty() { span class="about-figure" { (detail) } }
+                                    @if !detail.is_empty() {
+                                        span class="about-figure" { (detail) }
+                                    }
                                 }
                             }
                         } } }

@@ -13,8 +13,8 @@ use crate::analyze::verdict::{Class, Damage, app_setup_case};
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
 
-/// The steps of 0.1.0 had no labels. For each of its faults: the name, the action, and which top-level step with that action it is, or
-/// `None` for all.
+/// The steps of 0.1.0 had no labels. For each of its faults: the name, the action, and which
+/// top-level step with that action it is, or `None` for all.
 const UNLABELLED: [(&str, &str, Option<usize>); 8] = [
     ("restart", "restart", Some(0)),
     ("kill", "restart", Some(1)),
@@ -41,9 +41,13 @@ impl Run {
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let mut file: RunFile = serde_json::from_str(json)?;
         super::stored::add_counts(&mut file);
-        // An application's own counts are only those of its audit. Its problems also have those of its flows.
+        // An application's own counts are only those of its audit. Its problems also have those of
+        // its flows.
         for app in &mut file.apps {
-            for (kind, count) in [(Kind::Lost, &mut app.lost), (Kind::Duplicated, &mut app.duplicated)] {
+            for (kind, count) in [
+                (Kind::Lost, &mut app.lost),
+                (Kind::Duplicated, &mut app.duplicated),
+            ] {
                 if let Some(records) = harmed_records(&file.problems, &app.name, kind) {
                     *count = Some(records.at_least).filter(|records| *records > 0);
                     if !records.is_exact {
@@ -52,7 +56,10 @@ impl Run {
                 }
             }
         }
-        Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
+        Ok(Self {
+            number,
+            file: (file.verdict != Verdict::Interrupted).then_some(file),
+        })
     }
 
     pub(crate) fn missing(number: u32) -> Self {
@@ -103,12 +110,21 @@ struct Reasons {
 impl Reasons {
     /// The code and the text of each reason whose class is wanted.
     fn with(&self, is_wanted: impl Fn(Class) -> bool) -> Vec<(&str, &str)> {
-        let codes = self.reason_codes.iter().enumerate().filter(|(_, code)| is_wanted(Class::of(code)));
-        codes.map(|(at, code)| (code.as_str(), self.reasons.get(at).unwrap_or(code).as_str())).collect()
+        let codes = self
+            .reason_codes
+            .iter()
+            .enumerate()
+            .filter(|(_, code)| is_wanted(Class::of(code)));
+        codes
+            .map(|(at, code)| (code.as_str(), self.reasons.get(at).unwrap_or(code).as_str()))
+            .collect()
     }
 
     fn texts(&self, is_wanted: impl Fn(Class) -> bool) -> Vec<&str> {
-        self.with(is_wanted).into_iter().map(|(_, text)| text).collect()
+        self.with(is_wanted)
+            .into_iter()
+            .map(|(_, text)| text)
+            .collect()
     }
 }
 
@@ -232,7 +248,11 @@ struct Impact {
 impl Impact {
     /// The outages that began in this incident, at their full length.
     fn outages(&self) -> WholeOutages {
-        let unshared = WholeOutages { longest_ms: self.longest_outage_ms, is_open: self.never_recovered > 0, continues_earlier: false };
+        let unshared = WholeOutages {
+            longest_ms: self.longest_outage_ms,
+            is_open: self.never_recovered > 0,
+            continues_earlier: false,
+        };
         self.whole_outages.unwrap_or(unshared)
     }
 }
@@ -248,9 +268,20 @@ pub(super) struct FaultSample {
 impl App {
     /// The code and text of the proven failures that no other part of its score shows.
     pub(super) fn failures(&self) -> Vec<(&str, &str)> {
-        let all: Vec<Class> = self.reasons.reason_codes.iter().map(|code| Class::of(code)).collect();
-        let is_shown = |class| matches!(class, Class::Damage(Damage::Crash | Damage::Lost | Damage::ClientBug));
-        self.reasons.with(|class| class.is_proven(&all) && !is_shown(class))
+        let all: Vec<Class> = self
+            .reasons
+            .reason_codes
+            .iter()
+            .map(|code| Class::of(code))
+            .collect();
+        let is_shown = |class| {
+            matches!(
+                class,
+                Class::Damage(Damage::Crash | Damage::Lost | Damage::ClientBug)
+            )
+        };
+        self.reasons
+            .with(|class| class.is_proven(&all) && !is_shown(class))
     }
 
     pub(super) fn first_reason(&self) -> Option<&str> {
@@ -259,53 +290,88 @@ impl App {
 
     /// Reasons that prevent a PASS but leave the measured outages valid.
     pub(super) fn unknown_reasons(&self) -> Vec<&str> {
-        self.reasons.texts(|class| matches!(class, Class::NotMeasured | Class::NotCovered))
+        self.reasons
+            .texts(|class| matches!(class, Class::NotMeasured | Class::NotCovered))
     }
 }
 
 impl RunFile {
     /// The problem that stands for a reason, or else that reason.
     pub(super) fn describe(&self, reason: &str) -> String {
-        let is_own =
-            |problem: &&Problem| problem.reasons.first().and_then(|at| self.reasons.reasons.get(*at)).is_some_and(|own| own == reason);
-        self.problems.iter().find(is_own).map_or_else(|| reason.to_owned(), Problem::one_line)
+        let is_own = |problem: &&Problem| {
+            problem
+                .reasons
+                .first()
+                .and_then(|at| self.reasons.reasons.get(*at))
+                .is_some_and(|own| own == reason)
+        };
+        self.problems
+            .iter()
+            .find(is_own)
+            .map_or_else(|| reason.to_owned(), Problem::one_line)
     }
 
-    /// The crashes of the instances that the application was started with, and those of an instance that the suite added. The second kind
-    /// says nothing about Kafka: two instances on one machine often need the same port or directory.
+    /// The crashes of the instances that the application was started with, and those of an instance
+    /// that the suite added. The second kind says nothing about Kafka: two instances on one machine
+    /// often need the same port or directory.
     pub(super) fn crashes<'a>(&self, app: &'a App) -> (Vec<&'a Exit>, Vec<&'a Exit>) {
-        let count = self.groups.iter().find(|group| group.name == app.name).map_or(u32::MAX, |group| group.producers);
-        app.exits.iter().filter(|exit| exit.is_crash).partition(|exit| exit.instance < count)
+        let count = self
+            .groups
+            .iter()
+            .find(|group| group.name == app.name)
+            .map_or(u32::MAX, |group| group.producers);
+        app.exits
+            .iter()
+            .filter(|exit| exit.is_crash)
+            .partition(|exit| exit.instance < count)
     }
 
-    /// The run's own verdict of the application, unless that includes the crash of an added instance.
+    /// The run's own verdict of the application, unless that includes the crash of an added
+    /// instance.
     pub(super) fn verdict_of(&self, app: &App) -> Option<Verdict> {
-        if self.crashes(app).1.is_empty() { app.verdict } else { None }
+        if self.crashes(app).1.is_empty() {
+            app.verdict
+        } else {
+            None
+        }
     }
 
     /// Whether the fault was selected, and was not left out because it applied to no application.
     pub(super) fn includes(&self, fault: usize) -> bool {
         if self.step_labels.is_empty() {
-            return UNLABELLED.iter().any(|(name, ..)| *name == FAULTS[fault].name);
+            return UNLABELLED
+                .iter()
+                .any(|(name, ..)| *name == FAULTS[fault].name);
         }
         let was_cut_short = self.steps.iter().any(|step| !step.has_succeeded());
-        self.step_labels.get(FAULTS[fault].name).is_some_and(|label| !label.is_conditional || !label.steps.is_empty() || was_cut_short)
+        self.step_labels
+            .get(FAULTS[fault].name)
+            .is_some_and(|label| !label.is_conditional || !label.steps.is_empty() || was_cut_short)
     }
 
     /// Why this run proves nothing about the application; empty if it can be trusted.
     pub(super) fn invalid_reasons(&self, app: &App) -> Vec<String> {
-        let setup = self.checks.iter().filter(|check| check.name == app_setup_case(&app.name));
-        let mut own: Vec<&str> = setup.flat_map(|check| &check.reasons).map(String::as_str).collect();
+        let setup = self
+            .checks
+            .iter()
+            .filter(|check| check.name == app_setup_case(&app.name));
+        let mut own: Vec<&str> = setup
+            .flat_map(|check| &check.reasons)
+            .map(String::as_str)
+            .collect();
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }
-        let of_run = self.reasons.texts(|class| class.invalidates_run() || class == Class::Unreliable);
+        let of_run = self
+            .reasons
+            .texts(|class| class.invalidates_run() || class == Class::Unreliable);
         of_run.into_iter().chain(own).map(str::to_owned).collect()
     }
 
     /// Reasons that leave the results of the applications valid.
     pub(super) fn warnings(&self) -> Vec<&str> {
-        self.reasons.texts(|class| matches!(class, Class::GeneratorLate | Class::NotInjected))
+        self.reasons
+            .texts(|class| matches!(class, Class::GeneratorLate | Class::NotInjected))
     }
 
     /// The top-level steps that inject a fault.
@@ -313,11 +379,19 @@ impl RunFile {
         let steps = self.steps.iter().filter(|step| step.parent.is_none());
         let name = FAULTS[fault].name;
         if !self.step_labels.is_empty() {
-            let Some(label) = self.step_labels.get(name) else { return Vec::new() };
-            return steps.filter(|step| label.steps.contains(&step.step) && step.action != "wait").collect();
+            let Some(label) = self.step_labels.get(name) else {
+                return Vec::new();
+            };
+            return steps
+                .filter(|step| label.steps.contains(&step.step) && step.action != "wait")
+                .collect();
         }
         match UNLABELLED.iter().find(|(known, ..)| *known == name) {
-            Some((_, action, Some(nth))) => steps.filter(|step| step.action == *action).skip(*nth).take(1).collect(),
+            Some((_, action, Some(nth))) => steps
+                .filter(|step| step.action == *action)
+                .skip(*nth)
+                .take(1)
+                .collect(),
             Some((_, action, None)) => steps.filter(|step| step.action == *action).collect(),
             None => Vec::new(),
         }
@@ -329,16 +403,30 @@ impl RunFile {
     }
 
     pub(super) fn is_injected(&self, app: &App, fault: usize) -> bool {
-        let has_stopped_it = || app.exits.iter().any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault));
+        let has_stopped_it = || {
+            app.exits
+                .iter()
+                .any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault))
+        };
         // The reference producer is the control of every fault.
-        let applies = FAULTS[fault].set != Some(FaultSet::App) || app.kind == "group" || has_stopped_it();
-        applies && !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
+        let applies =
+            FAULTS[fault].set != Some(FaultSet::App) || app.kind == "group" || has_stopped_it();
+        applies
+            && !self.has_failed(fault)
+            && self
+                .steps_of(fault)
+                .iter()
+                .any(|step| step.outcome.as_deref() == Some("done"))
     }
 
     /// The last fault whose first step satisfies `is_before`.
     fn last_fault(&self, is_before: impl Fn(&Step) -> bool) -> Option<usize> {
-        let firsts = (0..FAULTS.len()).filter_map(|fault| Some((*self.steps_of(fault).first()?, fault)));
-        firsts.filter(|(first, _)| is_before(first)).max_by_key(|(first, _)| first.step).map(|(_, fault)| fault)
+        let firsts =
+            (0..FAULTS.len()).filter_map(|fault| Some((*self.steps_of(fault).first()?, fault)));
+        firsts
+            .filter(|(first, _)| is_before(first))
+            .max_by_key(|(first, _)| first.step)
+            .map(|(_, fault)| fault)
     }
 
     /// The fault whose time slot contains the moment; `None` before the first fault.
@@ -350,36 +438,68 @@ impl RunFile {
         let find = |number: u32| self.steps.iter().find(|step| step.step == number);
         let first = incident.steps.first().and_then(|number| find(*number));
         // The bound guards against a cycle in a damaged file.
-        match std::iter::successors(first, |step| find(step.parent?)).take(self.steps.len()).last() {
+        match std::iter::successors(first, |step| find(step.parent?))
+            .take(self.steps.len())
+            .last()
+        {
             Some(root) => self.last_fault(|first| first.step <= root.step),
             None => self.fault_at(incident.start_ms),
         }
     }
 
     pub(super) fn fault_of_incident(&self, number: u32) -> Option<usize> {
-        self.fault_of(self.incidents.iter().find(|incident| incident.incident == number)?)
+        self.fault_of(
+            self.incidents
+                .iter()
+                .find(|incident| incident.incident == number)?,
+        )
     }
 
     /// The records that the application lost during a fault.
     pub(super) fn lost_during(&self, app: &App, fault: usize) -> u64 {
         let during = |problem: &Problem| -> u64 {
-            let shares = problem.incidents.iter().filter(|share| self.fault_of_incident(share.incident) == Some(fault));
+            let shares = problem
+                .incidents
+                .iter()
+                .filter(|share| self.fault_of_incident(share.incident) == Some(fault));
             shares.filter_map(|share| share.records).sum()
         };
-        self.problems.iter().filter(|problem| problem.kind == Kind::Lost && problem.concerns(&app.name)).map(during).max().unwrap_or(0)
+        self.problems
+            .iter()
+            .filter(|problem| problem.kind == Kind::Lost && problem.concerns(&app.name))
+            .map(during)
+            .max()
+            .unwrap_or(0)
     }
 
     /// Whether one of its reasons is a failure of a client, and not one of the experiment.
     pub(super) fn blames_client(&self, problem: &Problem) -> bool {
-        let mut codes = problem.reasons.iter().filter_map(|position| self.reasons.reason_codes.get(*position));
+        let mut codes = problem
+            .reasons
+            .iter()
+            .filter_map(|position| self.reasons.reason_codes.get(*position));
         codes.any(|code| Class::of(code).blames_client())
     }
 
     /// The application's incidents during a fault, or before the first fault.
-    fn impacts<'a>(&'a self, app: &'a App, fault: Option<usize>) -> Vec<(&'a Incident, &'a Impact)> {
-        let incidents = self.incidents.iter().filter(|incident| self.fault_of(incident) == fault);
+    fn impacts<'a>(
+        &'a self,
+        app: &'a App,
+        fault: Option<usize>,
+    ) -> Vec<(&'a Incident, &'a Impact)> {
+        let incidents = self
+            .incidents
+            .iter()
+            .filter(|incident| self.fault_of(incident) == fault);
         incidents
-            .filter_map(|incident| Some((incident, app.incidents.iter().find(|impact| impact.incident == incident.incident)?)))
+            .filter_map(|incident| {
+                Some((
+                    incident,
+                    app.incidents
+                        .iter()
+                        .find(|impact| impact.incident == incident.incident)?,
+                ))
+            })
             .collect()
     }
 
@@ -388,20 +508,47 @@ impl RunFile {
         let impacts = self.impacts(app, fault);
         let is_hang = impacts.iter().any(|(_, impact)| impact.outages().is_open);
         let (crashes, added_crashes) = self.crashes(app);
-        let is_crash = crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
-        let is_confounded = added_crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
-        let longest_ms = impacts.iter().map(|(_, impact)| impact.outages().longest_ms).max().unwrap_or(0);
-        // A fault that finds the application stalled by an earlier one has not shown that it is harmless.
-        let is_hidden = longest_ms == 0 && impacts.iter().any(|(_, impact)| impact.outages().continues_earlier);
+        let is_crash = crashes
+            .iter()
+            .any(|exit| self.fault_at(exit.at_ms) == fault);
+        let is_confounded = added_crashes
+            .iter()
+            .any(|exit| self.fault_at(exit.at_ms) == fault);
+        let longest_ms = impacts
+            .iter()
+            .map(|(_, impact)| impact.outages().longest_ms)
+            .max()
+            .unwrap_or(0);
+        // A fault that finds the application stalled by an earlier one has not shown that it is
+        // harmless.
+        let is_hidden = longest_ms == 0
+            && impacts
+                .iter()
+                .any(|(_, impact)| impact.outages().continues_earlier);
         // An application that exited just before the fault still counts as active in `run.json`.
-        let has_just_exited =
-            |at_ms: i64| app.exits.iter().any(|exit| !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
-        let first = impacts.iter().find(|(incident, _)| !incident.steps.is_empty());
-        let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
+        let has_just_exited = |at_ms: i64| {
+            app.exits.iter().any(|exit| {
+                !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms))
+            })
+        };
+        let first = impacts
+            .iter()
+            .find(|(incident, _)| !incident.steps.is_empty());
+        let is_active = first.is_some_and(|(incident, impact)| {
+            impact.is_active && !has_just_exited(incident.start_ms)
+        });
         // Records that wait for a crashed application do not count as an outage of a later fault.
-        let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
+        let is_down = first
+            .is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
         let is_visible = app.sent_without_acks == 0 && (is_active || (longest_ms > 0 && !is_down));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_confounded && !is_hidden;
-        FaultSample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
+        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault))
+            && is_visible
+            && !is_confounded
+            && !is_hidden;
+        FaultSample {
+            outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms),
+            is_hang,
+            is_crash,
+        }
     }
 }

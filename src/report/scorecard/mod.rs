@@ -1,11 +1,13 @@
-//! The scorecard of `chaos suite`: how each application fared in each standard fault, over one or more runs.
+//! The scorecard of `chaos suite`: how each application fared in each standard fault, over one or
+//! more runs.
 //!
 //! ```text
 //! run.json -> input (one run) -> score, problems (all runs) -> tables -> text, Markdown, html
 //!                                                           \-> junit, JSON
 //! ```
 //!
-//! Everything here is pure. Scorecards get published, so text from a run loses its control characters and absolute paths. Called by `cli`.
+//! Everything here is pure. Scorecards get published, so text from a run loses its control
+//! characters and absolute paths. Called by `cli`.
 
 pub(crate) mod gate;
 mod html;
@@ -59,7 +61,8 @@ pub(crate) struct Scorecard {
     warnings: Vec<String>,
 }
 
-/// One application over all runs. Its outages and medians are from the runs that can be trusted for it.
+/// One application over all runs. Its outages and medians are from the runs that can be trusted for
+/// it.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(serde::Deserialize))]
 struct AppScore {
@@ -113,7 +116,8 @@ struct FaultScore {
     outage_ms: Option<SummaryStats>,
     hangs: usize,
     crashes: usize,
-    /// The records that it lost during this fault, in the worst run. `None` if no loss is attributed to it.
+    /// The records that it lost during this fault, in the worst run. `None` if no loss is
+    /// attributed to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lost: Option<u64>,
 }

@@ -19,7 +19,11 @@ impl Scorecard {
         for block in self.blocks() {
             if Some(&block.effect) != self.worst().as_ref() {
                 lines.push(String::new());
-                lines.extend(wrapped_strictly(&capitalize(&block.effect), WIDTH).iter().map(|line| style.heading(line)));
+                lines.extend(
+                    wrapped_strictly(&capitalize(&block.effect), WIDTH)
+                        .iter()
+                        .map(|line| style.heading(line)),
+                );
             }
             lines.extend(block.lines(Detail::BRIEF));
         }
@@ -28,21 +32,45 @@ impl Scorecard {
         for titled in [self.outages(), self.totals()] {
             push_section(&mut lines, titled.title, titled.table.lines(style), style);
         }
-        push_section(&mut lines, "Findings", self.findings().iter().flat_map(|finding| paragraph(finding)).collect(), style);
+        push_section(
+            &mut lines,
+            "Findings",
+            self.findings()
+                .iter()
+                .flat_map(|finding| paragraph(finding))
+                .collect(),
+            style,
+        );
         for warning in self.all_warnings() {
-            lines.extend(paragraph(&format!("Warning: {warning}")).iter().map(|line| style.warning(line)));
+            lines.extend(
+                paragraph(&format!("Warning: {warning}"))
+                    .iter()
+                    .map(|line| style.warning(line)),
+            );
         }
         if !self.apps.is_empty() {
             lines.push(String::new());
-            let faults = self.faults.iter().map(|fault| format!("  {:<11}  {}", fault.name, fault.description));
-            lines.extend(faults.chain(LEGEND.into_iter().flat_map(paragraph)).map(|line| style.faint(&line)));
+            let faults = self
+                .faults
+                .iter()
+                .map(|fault| format!("  {:<11}  {}", fault.name, fault.description));
+            lines.extend(
+                faults
+                    .chain(LEGEND.into_iter().flat_map(paragraph))
+                    .map(|line| style.faint(&line)),
+            );
         }
         lines.join("\n") + "\n"
     }
 
     /// `scorecard.md`.
     pub(crate) fn markdown(&self) -> String {
-        let mut text = format!("# Scorecard: {}{}\n\n{}\n", self.verdict.word(), escape(&self.after_verdict()), escape(&self.subtitle()));
+        let mut text = format!(
+            "# Scorecard: {}{}\n\n{}\n",
+            self.verdict.word(),
+            escape(&self.after_verdict()),
+            escape(&self.subtitle())
+        );
         for block in self.blocks() {
             text += &format!("\n## {}\n", escape(&capitalize(&block.effect)));
             for lines in block.markdown().iter().filter(|lines| !lines.is_empty()) {
@@ -52,11 +80,23 @@ impl Scorecard {
         if !self.apps.is_empty() {
             // Empty columns are left out, as in the other formats.
             for titled in [self.outages(), self.totals()] {
-                text += &format!("\n## {}\n\n{}", titled.title, markdown::columns(&titled.table, &titled.table.used_columns()));
+                text += &format!(
+                    "\n## {}\n\n{}",
+                    titled.title,
+                    markdown::columns(&titled.table, &titled.table.used_columns())
+                );
             }
         }
-        let faults: Vec<String> = self.faults.iter().map(|fault| format!("{}: {}", fault.name, fault.description)).collect();
-        for (title, items) in [("Findings", self.findings()), ("Warnings", self.all_warnings()), ("Faults", faults)] {
+        let faults: Vec<String> = self
+            .faults
+            .iter()
+            .map(|fault| format!("{}: {}", fault.name, fault.description))
+            .collect();
+        for (title, items) in [
+            ("Findings", self.findings()),
+            ("Warnings", self.all_warnings()),
+            ("Faults", faults),
+        ] {
             if !items.is_empty() {
                 text += &format!("\n## {title}\n\n");
                 text.extend(items.iter().map(|item| format!("- {}\n", escape(item))));
@@ -68,5 +108,7 @@ impl Scorecard {
 
 fn paragraph(text: &str) -> Vec<String> {
     let lines = wrapped_strictly(text, WIDTH - 4).into_iter().enumerate();
-    lines.map(|(at, line)| format!("{}{line}", if at == 0 { "  " } else { "    " })).collect()
+    lines
+        .map(|(at, line)| format!("{}{line}", if at == 0 { "  " } else { "    " }))
+        .collect()
 }

@@ -8,16 +8,35 @@ use crate::record::files::cell;
 
 pub(crate) fn audit(findings: &Findings) -> Titled {
     let mut table = Table::new(&COLUMNS);
-    let Some(audit) = &findings.audit else { return Titled::new(TITLE, table) };
+    let Some(audit) = &findings.audit else {
+        return Titled::new(TITLE, table);
+    };
     for group in &audit.groups {
         // The last count has no column. It gets a remark if it is not 0.
-        table.row([group.name.clone()].into_iter().chain(group.counts.in_order().into_iter().take(SHOWN).map(grouped)));
+        table.row(
+            [group.name.clone()]
+                .into_iter()
+                .chain(group.counts.in_order().into_iter().take(SHOWN).map(grouped)),
+        );
     }
-    Titled { notes: remarks(audit), ..Titled::new(TITLE, table) }
+    Titled {
+        notes: remarks(audit),
+        ..Titled::new(TITLE, table)
+    }
 }
 
-const COLUMNS: [&str; SHOWN + 1] =
-    ["<group", "acknowledged", "found", "lost", "duplicated", "reordered", "failed", "in log", "indeterminate", "in log"];
+const COLUMNS: [&str; SHOWN + 1] = [
+    "<group",
+    "acknowledged",
+    "found",
+    "lost",
+    "duplicated",
+    "reordered",
+    "failed",
+    "in log",
+    "indeterminate",
+    "in log",
+];
 /// How many of a group's counts have a column.
 const SHOWN: usize = 9;
 
@@ -25,8 +44,18 @@ const TITLE: &str = "Audit: topic contents compared with producer outcomes";
 
 /// The ranges of acknowledged records that are missing from the log.
 pub(crate) fn lost(findings: &Findings) -> Titled {
-    let mut table =
-        Table::new(&["<partition", "lost", "producers", "<due", "step", "elected", "leader", "epoch", "truncated at", "<explanation"]);
+    let mut table = Table::new(&[
+        "<partition",
+        "lost",
+        "producers",
+        "<due",
+        "step",
+        "elected",
+        "leader",
+        "epoch",
+        "truncated at",
+        "<explanation",
+    ]);
     let lost = findings.audit.as_ref().map_or(&[][..], |audit| &audit.lost);
     for range in lost {
         table.row([
@@ -39,13 +68,29 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
             cell(range.leader),
             cell(range.leader_epoch),
             cell(range.truncated_at),
-            // For a truncation after a clean leader change, the other columns are explanation enough.
-            if range.truncated_at.is_none() || range.is_unclean == Some(true) { range.in_words.clone() } else { String::new() },
+            // For a truncation after a clean leader change, the other columns are explanation
+            // enough.
+            if range.truncated_at.is_none() || range.is_unclean == Some(true) {
+                range.in_words.clone()
+            } else {
+                String::new()
+            },
         ]);
     }
-    let unlisted = findings.audit.as_ref().map_or(0, |audit| audit.lost_unlisted);
-    let note = (unlisted > 0).then(|| format!("lost records not listed because there are too many ranges: {}", grouped(unlisted)));
-    Titled { notes: Vec::from_iter(note), ..Titled::new("Lost records: acknowledged but not in the log", table) }
+    let unlisted = findings
+        .audit
+        .as_ref()
+        .map_or(0, |audit| audit.lost_unlisted);
+    let note = (unlisted > 0).then(|| {
+        format!(
+            "lost records not listed because there are too many ranges: {}",
+            grouped(unlisted)
+        )
+    });
+    Titled {
+        notes: Vec::from_iter(note),
+        ..Titled::new("Lost records: acknowledged but not in the log", table)
+    }
 }
 
 fn due(range: &LostFinding) -> String {

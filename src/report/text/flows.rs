@@ -14,25 +14,44 @@ use crate::record::files::{cell, replace_table};
 pub(crate) fn sentence(flow: &Flow) -> String {
     let span = |ms: u64| span_ms(ms.cast_signed());
     let latency = flow.latency.map(|of| {
-        let p99 = if flow.counts.delivered >= Some(P99_COUNT_MIN) { format!(", p99 {}", span(of.p99_ms)) } else { String::new() };
-        format!("; latency p50 {}{p99}, max {}", span(of.p50_ms), span(of.max_ms))
+        let p99 = if flow.counts.delivered >= Some(P99_COUNT_MIN) {
+            format!(", p99 {}", span(of.p99_ms))
+        } else {
+            String::new()
+        };
+        format!(
+            "; latency p50 {}{p99}, max {}",
+            span(of.p50_ms),
+            span(of.max_ms)
+        )
     });
     flow.summary.clone() + &latency.unwrap_or_default()
 }
 
 fn all(findings: &Findings) -> impl Iterator<Item = (&Flow, &AttributedFinding)> {
-    findings.flows.iter().flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
+    findings
+        .flows
+        .iter()
+        .flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
 }
 
 fn time(finding: &AttributedFinding) -> String {
-    match finding.records.first_ms.zip(finding.records.last_ms).map(|(first, last)| (moment_ms(first), moment_ms(last))) {
+    match finding
+        .records
+        .first_ms
+        .zip(finding.records.last_ms)
+        .map(|(first, last)| (moment_ms(first), moment_ms(last)))
+    {
         Some((first, last)) if first != last => format!("{first} to {last}"),
         other => other.map(|(first, _)| first).unwrap_or_default(),
     }
 }
 
 fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
-    let incident = findings.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
+    let incident = findings
+        .incidents
+        .iter()
+        .find(|incident| Some(incident.incident) == finding.incident);
     let without = if finding.is_at_final_stop {
         "the final stop"
     } else if finding.records.first_ms.is_none() {
@@ -40,27 +59,56 @@ fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
     } else {
         "none"
     };
-    incident.map_or_else(|| without.to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
+    incident.map_or_else(
+        || without.to_owned(),
+        |incident| format!("{} {}", incident.incident, incident.name),
+    )
 }
 
 pub(crate) fn findings(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
+    let mut table = Table::new(&[
+        "<flow",
+        "<finding",
+        "records",
+        "<sent at",
+        "<incident",
+        "<examples",
+    ]);
     for (flow, finding @ AttributedFinding { records, .. }) in all(findings) {
-        let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
+        let example = |Example { id, place }: &Example| {
+            id.as_ref()
+                .map_or_else(|| place.clone(), |id| format!("{id} ({place})"))
+        };
         let kind = records.kind.label().to_owned();
         let examples = joined(records.examples.iter().map(example), ", ");
-        table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, findings), examples]);
+        table.row([
+            flow.name.clone(),
+            kind,
+            grouped(records.count),
+            time(finding),
+            incident(finding, findings),
+            examples,
+        ]);
     }
     Titled::new("Findings of flows", table)
 }
 
 /// A spreadsheet would run a cell that begins like a formula.
 fn as_text(cell: String) -> String {
-    if cell.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{cell}") } else { cell }
+    if cell.trim_start().starts_with(['=', '+', '-', '@']) {
+        format!("'{cell}")
+    } else {
+        cell
+    }
 }
 
 pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
-    let cells = |(flow, AttributedFinding { records, incident, .. }): (&Flow, &AttributedFinding)| {
+    let cells = |(
+        flow,
+        AttributedFinding {
+            records, incident, ..
+        },
+    ): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [
             as_text(flow.name.clone()),
@@ -73,5 +121,9 @@ pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
             as_text(cell(example.map(|example| &example.place))),
         ]
     };
-    replace_table(&folder.join("flows.csv"), "flow,kind,count,first_ms,last_ms,incident,example_id,example_place", all(findings).map(cells))
+    replace_table(
+        &folder.join("flows.csv"),
+        "flow,kind,count,first_ms,last_ms,incident,example_id,example_place",
+        all(findings).map(cells),
+    )
 }

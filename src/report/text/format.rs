@@ -21,7 +21,10 @@ fn wrap(text: &str, options: Options<'_>) -> Vec<String> {
     if paragraph.is_empty() {
         return Vec::new();
     }
-    textwrap::wrap(&paragraph, options).into_iter().map(Cow::into_owned).collect()
+    textwrap::wrap(&paragraph, options)
+        .into_iter()
+        .map(Cow::into_owned)
+        .collect()
 }
 
 pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
@@ -30,13 +33,21 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
 
 /// Also breaks the words that are longer than a line. Such a word shares no line with another.
 pub(crate) fn wrapped_strictly(text: &str, width: usize) -> Vec<String> {
-    wrapped(text, width).iter().flat_map(|line| wrap(line, options(width).break_words(true))).collect()
+    wrapped(text, width)
+        .iter()
+        .flat_map(|line| wrap(line, options(width).break_words(true)))
+        .collect()
 }
 
 /// The text after a label, with its further lines indented as far. `width` includes the label.
 pub(crate) fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
     let indent = " ".repeat(label.len());
-    wrap(text, options(width).initial_indent(label).subsequent_indent(&indent))
+    wrap(
+        text,
+        options(width)
+            .initial_indent(label)
+            .subsequent_indent(&indent),
+    )
 }
 
 /// An item of a list, with its text wrapped at `width`.
@@ -64,7 +75,13 @@ mod tests {
 
     #[test]
     fn further_lines_are_indented_as_far_as_the_label() {
-        assert_eq!(wrapped_after("Next: ", "one two three", 13), ["Next: one two", "      three"]);
-        assert_eq!(bullet("  ", "overlong one two", 7), ["  - overlong", "    one two"]);
+        assert_eq!(
+            wrapped_after("Next: ", "one two three", 13),
+            ["Next: one two", "      three"]
+        );
+        assert_eq!(
+            bullet("  ", "overlong one two", 7),
+            ["  - overlong", "    one two"]
+        );
     }
 }

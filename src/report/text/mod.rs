@@ -1,7 +1,7 @@
 //! The full tables of a run, which `--details` prints after the one-screen `summary`.
 //!
-//! Plain text, at most 120 characters wide, with colour only if the caller enables it. Other commands also use `table`, `format` and
-//! `style`, and `report::html` renders the same tables.
+//! Plain text, at most 120 characters wide, with colour only if the caller enables it. Other
+//! commands also use `table`, `format` and `style`, and `report::html` renders the same tables.
 
 pub(crate) mod apps;
 pub(crate) mod audit;
@@ -38,7 +38,10 @@ pub(crate) struct Place<'a> {
 
 /// `run` is `None` if the run's first event is missing.
 pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
-    let mut page = TextPage { style, lines: Vec::new() };
+    let mut page = TextPage {
+        style,
+        lines: Vec::new(),
+    };
     head::identity(&mut page, run);
     for section in SECTIONS {
         match section {
@@ -68,13 +71,21 @@ impl TextPage {
     }
 
     pub(super) fn list(&mut self, title: &str, items: &[String]) {
-        self.section(title, items.iter().map(|item| format!("  {item}")).collect());
+        self.section(
+            title,
+            items.iter().map(|item| format!("  {item}")).collect(),
+        );
     }
 
     pub(super) fn table(&mut self, titled: &Titled) {
         let mut lines = titled.table.lines(self.style);
         if !lines.is_empty() {
-            lines.extend(titled.notes.iter().map(|note| self.style.faint(&format!("  {note}"))));
+            lines.extend(
+                titled
+                    .notes
+                    .iter()
+                    .map(|note| self.style.faint(&format!("  {note}"))),
+            );
         }
         self.section(titled.title, lines);
     }

@@ -26,7 +26,11 @@ pub(crate) fn requesters(findings: &Findings) -> Titled {
             group.list.clone(),
             grouped(u64::from(group.requesters)),
             or_dash(group.topics_max.map(|topics| grouped(topics.into()))),
-            or_dash(group.partitions_max.map(|partitions| grouped(partitions.into()))),
+            or_dash(
+                group
+                    .partitions_max
+                    .map(|partitions| grouped(partitions.into())),
+            ),
             grouped(group.sent),
             grouped(group.ok),
             grouped(group.failed),
@@ -35,5 +39,8 @@ pub(crate) fn requesters(findings: &Findings) -> Titled {
             counts_by_name(&group.errors),
         ]);
     }
-    Titled::new("Requesters: clients that only send Metadata requests", table)
+    Titled::new(
+        "Requesters: clients that only send Metadata requests",
+        table,
+    )
 }

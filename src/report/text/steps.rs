@@ -21,19 +21,37 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
         "unrecovered",
         "<outcome",
     ]);
-    for step in findings.steps.iter().filter(|step| is_listed(step) && shown(step)) {
+    for step in findings
+        .steps
+        .iter()
+        .filter(|step| is_listed(step) && shown(step))
+    {
         let leading = step_cells(findings, step);
-        let groups: Vec<Option<&OutageMetrics>> =
-            if step.outages.is_empty() { vec![None] } else { step.outages.iter().map(Some).collect() };
+        let groups: Vec<Option<&OutageMetrics>> = if step.outages.is_empty() {
+            vec![None]
+        } else {
+            step.outages.iter().map(Some).collect()
+        };
         for (at, outage) in groups.into_iter().enumerate() {
-            let mut row: Vec<String> = if at == 0 { leading.to_vec() } else { vec![String::new(); leading.len()] };
+            let mut row: Vec<String> = if at == 0 {
+                leading.to_vec()
+            } else {
+                vec![String::new(); leading.len()]
+            };
             row.extend(outage_cells(outage, findings.groups.len() > 1));
-            row.push(if at == 0 { outcome(step) } else { String::new() });
+            row.push(if at == 0 {
+                outcome(step)
+            } else {
+                String::new()
+            });
             table.row(row);
         }
     }
     let notes = notes(findings).map(str::to_owned).collect();
-    Titled { notes, ..Titled::new("Steps and the outages of producer-partition pairs", table) }
+    Titled {
+        notes,
+        ..Titled::new("Steps and the outages of producer-partition pairs", table)
+    }
 }
 
 /// A `wait` step is listed only if it did not succeed.
@@ -42,38 +60,92 @@ pub(crate) fn is_listed(step: &StepFinding) -> bool {
 }
 
 fn step_cells(findings: &Findings, step: &StepFinding) -> [String; 4] {
-    let round = step.round.map_or_else(String::new, |round| format!("round {round}: "));
-    let what = format!("{}{round}{}", "  ".repeat(depth(findings, step)), step_label(step));
+    let round = step
+        .round
+        .map_or_else(String::new, |round| format!("round {round}: "));
+    let what = format!(
+        "{}{round}{}",
+        "  ".repeat(depth(findings, step)),
+        step_label(step)
+    );
     let controller = match step.was_controller {
         Some(true) => "active",
         Some(false) => "no",
         None => "",
     };
-    [step.step.to_string(), moment_ms(step.requested_ms), what, controller.to_owned()]
+    [
+        step.step.to_string(),
+        moment_ms(step.requested_ms),
+        what,
+        controller.to_owned(),
+    ]
 }
 
 fn depth(findings: &Findings, step: &StepFinding) -> usize {
-    std::iter::successors(step.parent, |parent| findings.steps.iter().find(|step| step.step == *parent)?.parent).count()
+    std::iter::successors(step.parent, |parent| {
+        findings
+            .steps
+            .iter()
+            .find(|step| step.step == *parent)?
+            .parent
+    })
+    .count()
 }
 
 /// `kill node 2`, `stop leader-of(orders/0) = node 3`.
 pub(crate) fn step_label(step: &StepFinding) -> String {
     let nodes = joined(&step.nodes, " ");
     let named = step.target.split_whitespace().next() == Some(nodes.as_str());
-    let resolved = if nodes.is_empty() || named || step.has_parts { String::new() } else { format!(" = node {nodes}") };
-    let node = if named && step.nodes.len() == 1 { "node " } else { "" };
+    let resolved = if nodes.is_empty() || named || step.has_parts {
+        String::new()
+    } else {
+        format!(" = node {nodes}")
+    };
+    let node = if named && step.nodes.len() == 1 {
+        "node "
+    } else {
+        ""
+    };
     format!("{} {node}{}{resolved}", step.action, step.target)
 }
 
-/// The group, stalled pairs, outage durations, time from request to acknowledgement, and unrecovered pairs.
+/// The group, stalled pairs, outage durations, time from request to acknowledgement, and
+/// unrecovered pairs.
 fn outage_cells(outage: Option<&OutageMetrics>, names_group: bool) -> [String; 8] {
-    let Some(outage) = outage else { return Default::default() };
+    let Some(outage) = outage else {
+        return Default::default();
+    };
     let mark = if outage.began_before > 0 { "*" } else { "" };
-    let group = if names_group { outage.group.clone() } else { String::new() };
-    let [min, median, p99, max] = outage.outage_ms.map_or_else(Default::default, |s| [s.min, s.median, s.p99, s.max].map(span_ms));
-    let to_ok = outage.request_to_ok_ms.map_or_else(String::new, |s| span_ms(s.max));
-    let never = if outage.never_recovered == 0 { String::new() } else { grouped(outage.never_recovered) };
-    [group, format!("{}/{}{mark}", grouped(outage.stalled), grouped(outage.pairs)), min, median, p99, max, to_ok, never]
+    let group = if names_group {
+        outage.group.clone()
+    } else {
+        String::new()
+    };
+    let [min, median, p99, max] = outage.outage_ms.map_or_else(Default::default, |s| {
+        [s.min, s.median, s.p99, s.max].map(span_ms)
+    });
+    let to_ok = outage
+        .request_to_ok_ms
+        .map_or_else(String::new, |s| span_ms(s.max));
+    let never = if outage.never_recovered == 0 {
+        String::new()
+    } else {
+        grouped(outage.never_recovered)
+    };
+    [
+        group,
+        format!(
+            "{}/{}{mark}",
+            grouped(outage.stalled),
+            grouped(outage.pairs)
+        ),
+        min,
+        median,
+        p99,
+        max,
+        to_ok,
+        never,
+    ]
 }
 
 fn outcome(step: &StepFinding) -> String {
@@ -88,8 +160,15 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
     let stalled = outages().any(|outage| outage.stalled > 0);
     let carried = outages().any(|outage| outage.began_before > 0);
     [
-        (stalled, "to ack: the longest time from the step's request to the acknowledgement that ended an outage"),
-        (carried, "*: another step caused some or all of these outages"),
+        (
+            stalled,
+            "to ack: the longest time from the step's request to the acknowledgement that ended \
+             an outage",
+        ),
+        (
+            carried,
+            "*: another step caused some or all of these outages",
+        ),
     ]
     .into_iter()
     .filter_map(|(applies, note)| applies.then_some(note))
@@ -98,16 +177,38 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
 /// Stalls that belong to no step.
 pub(crate) fn unattributed_stalls(findings: &Findings) -> Vec<(&'static str, Titled)> {
     vec![
-        ("table-stalls-outside", stalls("Stalls that no step explains", &findings.outside_steps)),
-        ("table-stalls-warm-up", stalls("Stalls in the warm-up", &findings.warm_up_stalls)),
+        (
+            "table-stalls-outside",
+            stalls("Stalls that no step explains", &findings.outside_steps),
+        ),
+        (
+            "table-stalls-warm-up",
+            stalls("Stalls in the warm-up", &findings.warm_up_stalls),
+        ),
     ]
 }
 
 fn stalls(title: &'static str, stalls: &[OutageMetrics]) -> Titled {
-    let mut table = Table::new(&["<group", "stalled pairs", "min", "median", "p99", "max", "unrecovered"]);
+    let mut table = Table::new(&[
+        "<group",
+        "stalled pairs",
+        "min",
+        "median",
+        "p99",
+        "max",
+        "unrecovered",
+    ]);
     for outage in stalls {
         let [_, _, min, median, p99, max, _, never] = outage_cells(Some(outage), false);
-        table.row([outage.group.clone(), grouped(outage.stalled), min, median, p99, max, never]);
+        table.row([
+            outage.group.clone(),
+            grouped(outage.stalled),
+            min,
+            median,
+            p99,
+            max,
+            never,
+        ]);
     }
     Titled::new(title, table)
 }

@@ -1,4 +1,5 @@
-//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted, and long cells wrap.
+//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted,
+//! and long cells wrap.
 
 use std::borrow::Cow;
 
@@ -31,7 +32,11 @@ pub(crate) struct Titled {
 
 impl Titled {
     pub(crate) fn new(title: &'static str, table: Table) -> Self {
-        Self { title, table, notes: Vec::new() }
+        Self {
+            title,
+            table,
+            notes: Vec::new(),
+        }
     }
 }
 
@@ -49,7 +54,11 @@ impl Table {
             Some(title) => (Cow::Borrowed(title), Align::Left),
             None => (Cow::Borrowed(*title), Align::Right),
         };
-        Self { columns: titles.iter().map(column).collect(), rows: Vec::new(), width: WIDTH }
+        Self {
+            columns: titles.iter().map(column).collect(),
+            rows: Vec::new(),
+            width: WIDTH,
+        }
     }
 
     pub(crate) fn within(self, width: usize) -> Self {
@@ -68,10 +77,19 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// Removes the matching rows and returns their number, unless they are fewer than `min`, or all.
-    pub(crate) fn remove_rows(&mut self, is_match: impl Fn(&[String]) -> bool, min: usize) -> usize {
+    /// Removes the matching rows and returns their number, unless they are fewer than `min`, or
+    /// all.
+    pub(crate) fn remove_rows(
+        &mut self,
+        is_match: impl Fn(&[String]) -> bool,
+        min: usize,
+    ) -> usize {
         let count = self.rows.iter().filter(|row| is_match(row)).count();
-        if (min..self.rows.len()).contains(&count) { self.rows.extract_if(.., |row| is_match(row)).count() } else { 0 }
+        if (min..self.rows.len()).contains(&count) {
+            self.rows.extract_if(.., |row| is_match(row)).count()
+        } else {
+            0
+        }
     }
 
     pub(crate) fn columns(&self) -> &[(Cow<'static, str>, Align)] {
@@ -84,7 +102,9 @@ impl Table {
     }
 
     pub(crate) fn used_columns(&self) -> Vec<usize> {
-        (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
+        (0..self.columns.len())
+            .filter(|at| self.rows.iter().any(|row| !row[*at].is_empty()))
+            .collect()
     }
 
     /// The table's lines, header first; empty if there are no rows.
@@ -93,8 +113,16 @@ impl Table {
             return Vec::new();
         }
         let widths = self.widths();
-        let titles: Vec<String> = self.columns.iter().map(|(title, _)| title.clone().into_owned()).collect();
-        let mut lines = Vec::from_iter(self.row_lines(&titles, &widths).iter().map(|line| style.faint(line)));
+        let titles: Vec<String> = self
+            .columns
+            .iter()
+            .map(|(title, _)| title.clone().into_owned())
+            .collect();
+        let mut lines = Vec::from_iter(
+            self.row_lines(&titles, &widths)
+                .iter()
+                .map(|line| style.faint(line)),
+        );
         for row in &self.rows {
             lines.extend(self.row_lines(row, &widths));
         }
@@ -104,13 +132,27 @@ impl Table {
     /// The width of each column; `None` for an empty column, which is omitted.
     fn widths(&self) -> Vec<Option<usize>> {
         let width = |(at, (title, _)): (usize, &(Cow<'static, str>, Align))| {
-            let widest = self.rows.iter().map(|row| measure_text_width(&row[at])).max().unwrap_or(0);
+            let widest = self
+                .rows
+                .iter()
+                .map(|row| measure_text_width(&row[at]))
+                .max()
+                .unwrap_or(0);
             (widest > 0).then(|| widest.max(measure_text_width(title)))
         };
         let mut widths: Vec<Option<usize>> = self.columns.iter().enumerate().map(width).collect();
-        let total = |widths: &[Option<usize>]| widths.iter().flatten().map(|width| width + GAP).sum::<usize>();
+        let total = |widths: &[Option<usize>]| {
+            widths
+                .iter()
+                .flatten()
+                .map(|width| width + GAP)
+                .sum::<usize>()
+        };
         while total(&widths) > self.width {
-            let left = widths.iter_mut().zip(&self.columns).filter(|(_, (_, align))| *align == Align::Left);
+            let left = widths
+                .iter_mut()
+                .zip(&self.columns)
+                .filter(|(_, (_, align))| *align == Align::Left);
             match left.filter_map(|(width, _)| width.as_mut()).max() {
                 Some(widest) if *widest > COLUMN_WIDTH_MIN => *widest -= 1,
                 _ => break,
@@ -123,10 +165,18 @@ impl Table {
         let mut columns = Vec::new();
         for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
             let Some(width) = *width else { continue };
-            let parts = if measure_text_width(cell) <= width { vec![cell.clone()] } else { wrapped_strictly(cell, width) };
+            let parts = if measure_text_width(cell) <= width {
+                vec![cell.clone()]
+            } else {
+                wrapped_strictly(cell, width)
+            };
             columns.push((parts, width, *align));
         }
-        let height = columns.iter().map(|(parts, ..)| parts.len()).max().unwrap_or(1);
+        let height = columns
+            .iter()
+            .map(|(parts, ..)| parts.len())
+            .max()
+            .unwrap_or(1);
         let mut lines = Vec::new();
         for number in 0..height {
             let mut line = String::new();
@@ -164,7 +214,14 @@ mod tests {
         let mut table = Table::new(&["<what", "empty", "count"]);
         table.row(["kill".to_owned(), String::new(), "7".to_owned()]);
         table.row(["start it".to_owned(), String::new(), "1,234".to_owned()]);
-        assert_eq!(table.lines(PLAIN), ["  what      count", "  kill          7", "  start it  1,234"]);
+        assert_eq!(
+            table.lines(PLAIN),
+            [
+                "  what      count",
+                "  kill          7",
+                "  start it  1,234"
+            ]
+        );
         assert_eq!(Table::new(&["a"]).lines(PLAIN), [""; 0]);
     }
 
@@ -180,8 +237,15 @@ mod tests {
         let mut table = Table::new(&["<what", "<why", "n"]);
         table.row(["w".repeat(200), "y".repeat(90), "123".to_owned()]);
         let lines = table.lines(PLAIN);
-        assert!(lines.iter().all(|line| measure_text_width(line) <= WIDTH), "{lines:?}");
+        assert!(
+            lines.iter().all(|line| measure_text_width(line) <= WIDTH),
+            "{lines:?}"
+        );
         let text = lines[1..].concat();
-        assert!(lines[1].ends_with("y  123") && (text.matches('w').count(), text.matches('y').count()) == (200, 90), "{lines:?}");
+        assert!(
+            lines[1].ends_with("y  123")
+                && (text.matches('w').count(), text.matches('y').count()) == (200, 90),
+            "{lines:?}"
+        );
     }
 }

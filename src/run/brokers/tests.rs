@@ -6,16 +6,30 @@ use crate::probe::WatchedTopic;
 use crate::record::channel::{self, EventSource};
 
 fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
-    BrokerProbe::new(topics, POLL_TIMEOUT, &Security::plaintext(), clock.clone(), Traffic::default())
+    BrokerProbe::new(
+        topics,
+        POLL_TIMEOUT,
+        &Security::plaintext(),
+        clock.clone(),
+        Traffic::default(),
+    )
 }
 
 /// Second, node, state, memory, and number of partitions led.
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut EventSource) -> Row {
-    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.event) else { panic!("no sample") };
+    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.event) else {
+        panic!("no sample")
+    };
     let memory = sample.usage.and_then(|usage| usage.memory_bytes);
-    (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
+    (
+        sample.second,
+        sample.node.0,
+        sample.state,
+        memory,
+        sample.led.map(|led| led.leaders),
+    )
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +43,13 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     let state = Arc::clone(&cluster.state);
     let clock = Clock::real();
     let (events, mut source) = channel::channel(clock.now() + Duration::from_millis(50), 0, 64);
-    let probe = probe(vec![WatchedTopic { name: "orders".into(), probed: 0 }], &clock);
+    let probe = probe(
+        vec![WatchedTopic {
+            name: "orders".into(),
+            probed: 0,
+        }],
+        &clock,
+    );
     let watch = watch(Arc::new(cluster), probe, clock, events);
     let named = |name: &str| Some(name.to_owned());
     let expected = [
@@ -44,7 +64,11 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     }
     drop(watch);
     let state = state.lock().unwrap();
-    assert_eq!((state.connections, state.requests.len()), (1, 2), "only the one that runs was queried");
+    assert_eq!(
+        (state.connections, state.requests.len()),
+        (1, 2),
+        "only the one that runs was queried"
+    );
 }
 
 #[tokio::test(start_paused = true)]

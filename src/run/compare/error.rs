@@ -31,7 +31,12 @@ pub enum CompareError {
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The directory holds a different comparison. A usage error: exit code 2.
-    #[error("{} contains a comparison that differs in {what}\n  choose another directory with --out, or resume that comparison: chaos compare --resume {}", folder.display(), folder.display())]
+    #[error(
+        "{} contains a comparison that differs in {what}\n  choose another directory with --out, \
+         or resume that comparison: chaos compare --resume {}",
+        folder.display(),
+        folder.display()
+    )]
     OtherComparison {
         /// The output directory.
         folder: PathBuf,
@@ -46,7 +51,8 @@ pub enum CompareError {
     },
     /// Only one run was given. A usage error: exit code 2.
     #[error(
-        "{} is not a comparison directory, and one run cannot be compared; pass a second run, or a plan with --vary",
+        "{} is not a comparison directory, and one run cannot be compared; pass a second run, or \
+         a plan with --vary",
         folder.display()
     )]
     OneRun {
@@ -66,21 +72,32 @@ pub enum CompareError {
         name: String,
     },
     /// A comparison was listed among runs. A usage error: exit code 2.
-    #[error("{} is a comparison, not a run; pass it alone, or pass runs from {}", folder.display(), folder.join("runs").display())]
+    #[error(
+        "{} is a comparison, not a run; pass it alone, or pass runs from {}",
+        folder.display(),
+        folder.join("runs").display()
+    )]
     AmongRuns {
         /// The comparison's directory.
         folder: PathBuf,
     },
     /// Another process is running the comparison. A usage error: exit code 2.
-    #[error("process {pid} is running the comparison in {}; wait for it to finish", folder.display())]
+    #[error(
+        "process {pid} is running the comparison in {}; wait for it to finish", folder.display()
+    )]
     InUse {
         /// The comparison's directory.
         folder: PathBuf,
         /// The process that holds the lock.
         pid: u32,
     },
-    /// The comparison is locked by a process whose liveness cannot be checked from here. A usage error: exit code 2.
-    #[error("process {pid} on {host} has locked this comparison and cannot be checked from this host\n  if it has exited, remove {}", file.display())]
+    /// The comparison is locked by a process whose liveness cannot be checked from here. A usage
+    /// error: exit code 2.
+    #[error(
+        "process {pid} on {host} has locked this comparison and cannot be checked from this \
+         host\n  if it has exited, remove {}",
+        file.display()
+    )]
     PerhapsInUse {
         /// The lock file.
         file: PathBuf,
@@ -90,7 +107,11 @@ pub enum CompareError {
         host: String,
     },
     /// The manifest has an unsupported format version.
-    #[error("{} has format {found}, but this version of chaos supports format {known}\n  upgrade chaos to read it", path.display())]
+    #[error(
+        "{} has format {found}, but this version of chaos supports format {known}\n  upgrade \
+         chaos to read it",
+        path.display()
+    )]
     Format {
         /// The manifest file.
         path: PathBuf,
@@ -100,7 +121,11 @@ pub enum CompareError {
         known: u32,
     },
     /// The manifest parses, but is inconsistent.
-    #[error("{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare --variant NAME=DIR,DIR", path.display())]
+    #[error(
+        "{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare \
+         --variant NAME=DIR,DIR",
+        path.display()
+    )]
     Flawed {
         /// The manifest file.
         path: PathBuf,
@@ -108,7 +133,12 @@ pub enum CompareError {
         what: String,
     },
     /// This version of `chaos` would schedule different runs for the same arguments.
-    #[error("chaos {chaos} started the comparison in {}, and this version would schedule different runs\n  resume with that version, or report the finished runs: chaos compare {}", folder.display(), folder.display())]
+    #[error(
+        "chaos {chaos} started the comparison in {}, and this version would schedule different \
+         runs\n  resume with that version, or report the finished runs: chaos compare {}",
+        folder.display(),
+        folder.display()
+    )]
     VariedDifferently {
         /// The comparison's directory.
         folder: PathBuf,
@@ -116,7 +146,11 @@ pub enum CompareError {
         chaos: String,
     },
     /// The manifest cannot be read or written as JSON.
-    #[error("{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them with: chaos compare --variant NAME=DIR,DIR", path.display())]
+    #[error(
+        "{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them \
+         with: chaos compare --variant NAME=DIR,DIR",
+        path.display()
+    )]
     Manifest {
         /// The manifest file.
         path: PathBuf,
@@ -151,17 +185,31 @@ fn resume_hint(finished: usize, folder: &Path) -> String {
 impl CompareError {
     /// Adds the path to an I/O error.
     pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
-        move |source| Self::File { path: path.to_owned(), source }
+        move |source| Self::File {
+            path: path.to_owned(),
+            source,
+        }
     }
 
-    /// Whether an argument or the plan is at fault, as opposed to the environment (exit codes 2 and 3).
+    /// Whether an argument or the plan is at fault, as opposed to the environment (exit codes 2 and
+    /// 3).
     pub(crate) fn is_request_fault(&self) -> bool {
         match self {
             Self::Run { source, .. } => source.is_request_fault(),
             Self::Cluster(error) => error.is_request_fault(),
-            Self::Vary(_) | Self::OneRun { .. } | Self::FolderTwice { .. } | Self::VariantTwice { .. } | Self::AmongRuns { .. } => true,
-            Self::OtherComparison { .. } | Self::NoComparison { .. } | Self::InUse { .. } | Self::PerhapsInUse { .. } => true,
-            Self::Format { .. } | Self::Manifest { .. } | Self::Flawed { .. } | Self::VariedDifferently { .. } => true,
+            Self::Vary(_)
+            | Self::OneRun { .. }
+            | Self::FolderTwice { .. }
+            | Self::VariantTwice { .. }
+            | Self::AmongRuns { .. } => true,
+            Self::OtherComparison { .. }
+            | Self::NoComparison { .. }
+            | Self::InUse { .. }
+            | Self::PerhapsInUse { .. } => true,
+            Self::Format { .. }
+            | Self::Manifest { .. }
+            | Self::Flawed { .. }
+            | Self::VariedDifferently { .. } => true,
             Self::Folder(error) => matches!(error, RecordError::FolderInUse { .. }),
             Self::File { .. } => false,
             // Matches the exit code of `chaos report`.

@@ -24,22 +24,34 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// Creates `out`, or else `results/<UTC time>-compare-<plan>`. Resumes `out` if it holds the same comparison.
+    /// Creates `out`, or else `results/<UTC time>-compare-<plan>`. Resumes `out` if it holds the
+    /// same comparison.
     ///
     /// # Errors
     /// If `out` holds something else, is locked by another process, or cannot be created.
-    pub(crate) fn make(out: Option<&Path>, manifest: Manifest, now: SystemTime) -> Result<Self, CompareError> {
+    pub(crate) fn make(
+        out: Option<&Path>,
+        manifest: Manifest,
+        now: SystemTime,
+    ) -> Result<Self, CompareError> {
         if let Some(out) = out
             && let Some(stored) = Manifest::read(out)?
         {
             return match manifest.differs(&stored) {
-                Some(what) => Err(CompareError::OtherComparison { folder: out.to_owned(), what }),
+                Some(what) => Err(CompareError::OtherComparison {
+                    folder: out.to_owned(),
+                    what,
+                }),
                 None => Self::lock_folder(out, stored, true),
             };
         }
         let folder = match out {
             Some(path) => RunFolder::exactly(path)?,
-            None => RunFolder::create("results".as_ref(), now, &format!("compare-{}", manifest.plan))?,
+            None => RunFolder::create(
+                "results".as_ref(),
+                now,
+                &format!("compare-{}", manifest.plan),
+            )?,
         };
         manifest.write(folder.path())?;
         Self::lock_folder(folder.path(), manifest, false)
@@ -50,25 +62,40 @@ impl Opened {
     /// # Errors
     /// If there is no comparison, or another process has locked it.
     pub(crate) fn resume(folder: &Path) -> Result<Self, CompareError> {
-        let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
+        let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison {
+            folder: folder.to_owned(),
+        })?;
         Self::lock_folder(folder, manifest, true)
     }
 
-    fn lock_folder(path: &Path, manifest: Manifest, is_resumed: bool) -> Result<Self, CompareError> {
+    fn lock_folder(
+        path: &Path,
+        manifest: Manifest,
+        is_resumed: bool,
+    ) -> Result<Self, CompareError> {
         let lock = Lock::take(path)?;
         let runs = path.join(RUNS);
         fs::create_dir_all(&runs).map_err(|source| CompareError::File { path: runs, source })?;
-        Ok(Self { path: path.to_owned(), manifest, is_resumed, _lock: lock })
+        Ok(Self {
+            path: path.to_owned(),
+            manifest,
+            is_resumed,
+            _lock: lock,
+        })
     }
 
     /// Removes a newly created directory in which no run has left anything. Returns whether it did.
     pub(crate) fn remove_if_empty(self) -> bool {
-        // Set-aside runs and logs count as content. Their manifest must stay, or the comparison could not be resumed.
-        let has_more = self.is_resumed || super::count_set_aside(&self.path) > 0 || self.path.join(LOGS).exists();
+        // Set-aside runs and logs count as content. Their manifest must stay, or the comparison
+        // could not be resumed.
+        let has_more = self.is_resumed
+            || super::count_set_aside(&self.path) > 0
+            || self.path.join(LOGS).exists();
         let is_empty = !has_more && fs::remove_dir(self.path.join(RUNS)).is_ok();
         let Self { path, _lock, .. } = self;
         if is_empty {
-            // Errors are ignored: the manifest may be gone, and the directory may hold unrelated files.
+            // Errors are ignored: the manifest may be gone, and the directory may hold unrelated
+            // files.
             let _ = fs::remove_file(path.join(MANIFEST));
             drop(_lock);
             let _ = fs::remove_dir(&path);
@@ -82,9 +109,14 @@ impl Opened {
 /// # Errors
 /// If the directory holds a different comparison, or cannot be read.
 pub(crate) fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
-    let Some(stored) = Manifest::read(out)? else { return Ok(Vec::new()) };
+    let Some(stored) = Manifest::read(out)? else {
+        return Ok(Vec::new());
+    };
     match manifest.differs(&stored) {
-        Some(what) => Err(CompareError::OtherComparison { folder: out.to_owned(), what }),
+        Some(what) => Err(CompareError::OtherComparison {
+            folder: out.to_owned(),
+            what,
+        }),
         None => states(out, &stored),
     }
 }
@@ -113,15 +145,34 @@ mod tests {
         let out = root.path().join("out");
         let created = Opened::make(Some(&out), manifest(2), UNIX_EPOCH).unwrap();
         assert!(!created.is_resumed && out.join(RUNS).is_dir());
-        assert!(matches!(Opened::resume(&out), Err(CompareError::InUse { .. })));
+        assert!(matches!(
+            Opened::resume(&out),
+            Err(CompareError::InUse { .. })
+        ));
         drop(created);
-        assert!(Opened::make(Some(&out), manifest(2), UNIX_EPOCH).unwrap().is_resumed);
+        assert!(
+            Opened::make(Some(&out), manifest(2), UNIX_EPOCH)
+                .unwrap()
+                .is_resumed
+        );
         assert!(Opened::resume(&out).unwrap().is_resumed);
-        assert!(matches!(Opened::make(Some(&out), manifest(3), UNIX_EPOCH), Err(CompareError::OtherComparison { .. })));
-        assert!(matches!(Opened::resume(root.path()), Err(CompareError::NoComparison { .. })));
+        assert!(matches!(
+            Opened::make(Some(&out), manifest(3), UNIX_EPOCH),
+            Err(CompareError::OtherComparison { .. })
+        ));
+        assert!(matches!(
+            Opened::resume(root.path()),
+            Err(CompareError::NoComparison { .. })
+        ));
         fs::write(root.path().join("precious"), "data").unwrap();
-        assert_eq!(begun(&out, &manifest(2)).unwrap(), [State::Missing, State::Missing]);
-        assert!(matches!(begun(&out, &manifest(3)), Err(CompareError::OtherComparison { .. })));
+        assert_eq!(
+            begun(&out, &manifest(2)).unwrap(),
+            [State::Missing, State::Missing]
+        );
+        assert!(matches!(
+            begun(&out, &manifest(3)),
+            Err(CompareError::OtherComparison { .. })
+        ));
         assert!(begun(root.path(), &manifest(2)).unwrap().is_empty());
         let rejected = Opened::make(Some(root.path()), manifest(2), UNIX_EPOCH).unwrap_err();
         assert!(matches!(rejected, CompareError::Folder(_)) && rejected.is_request_fault());
@@ -138,7 +189,10 @@ mod tests {
         fs::remove_dir_all(&out).unwrap();
         let created = make();
         fs::create_dir(out.join(LOGS)).unwrap();
-        assert!(!created.remove_if_empty() && out.join(MANIFEST).exists(), "logs of a cluster that did not start");
+        assert!(
+            !created.remove_if_empty() && out.join(MANIFEST).exists(),
+            "logs of a cluster that did not start"
+        );
         fs::remove_dir_all(&out).unwrap();
         let created = make();
         fs::create_dir(out.join(RUNS).join("001-x")).unwrap();

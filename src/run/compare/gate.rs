@@ -15,30 +15,54 @@ use crate::model::Window;
 use crate::report::replay::Replay;
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
-pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
-    let named = |name: &str| GateSubject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..GateSubject::default() };
-    let mut subjects: Vec<GateSubject> = manifest.variants.iter().map(|cell| named(&cell.name)).collect();
+pub(crate) fn subjects(
+    folder: &Path,
+    manifest: &Manifest,
+) -> Result<Vec<GateSubject>, CompareError> {
+    let named = |name: &str| GateSubject {
+        name: if name.is_empty() { "the plan" } else { name }.to_owned(),
+        ..GateSubject::default()
+    };
+    let mut subjects: Vec<GateSubject> = manifest
+        .variants
+        .iter()
+        .map(|cell| named(&cell.name))
+        .collect();
     let mut usable = vec![0; subjects.len()];
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
-        let Some(subject) = subjects.get_mut(run.variant) else { continue };
+        let Some(subject) = subjects.get_mut(run.variant) else {
+            continue;
+        };
         if !state.is_finished() {
-            subject.caveats.push(format!("the run {} did not finish", run.folder));
+            subject
+                .caveats
+                .push(format!("the run {} did not finish", run.folder));
             continue;
         }
         let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
-        subject.caveats.extend(unproven(&replay).map(|reason| format!("{} is unreliable, but {reason}", run.folder)));
+        subject.caveats.extend(
+            unproven(&replay).map(|reason| format!("{} is unreliable, but {reason}", run.folder)),
+        );
         if replay.findings().reason_codes.contains(&NOT_AUDITED) {
-            subject.caveats.push(format!("the audit of {} did not finish", run.folder));
+            subject
+                .caveats
+                .push(format!("the audit of {} did not finish", run.folder));
         }
         for (key, problem) in problems(&replay) {
-            subject.problems.entry(key).or_insert_with(|| format!("{problem}, in {}", run.folder));
+            subject
+                .problems
+                .entry(key)
+                .or_insert_with(|| format!("{problem}, in {}", run.folder));
         }
         if run.role != Role::Control && !matches!(state, State::Unusable(_)) {
             usable[run.variant] += 1;
             add_values(&replay, subject);
         }
     }
-    let untested = subjects.iter_mut().zip(usable).filter(|(_, usable)| *usable == 0);
+    let untested = subjects
+        .iter_mut()
+        .zip(usable)
+        .filter(|(_, usable)| *usable == 0);
     for (subject, _) in untested {
         subject.caveats.push("no run is usable".to_owned());
     }
@@ -50,22 +74,35 @@ fn add_values(replay: &Replay, subject: &mut GateSubject) {
     let metrics = replay.analysis().metrics(replay.findings());
     for metric in &metrics {
         let default = &metric.key.metric.info().window;
-        let is_after = *default == Window::Baseline && metric.key.window == Window::After && replay.analysis().has_time_after_baseline();
+        let is_after = *default == Window::Baseline
+            && metric.key.window == Window::After
+            && replay.analysis().has_time_after_baseline();
         if metric.key.window != *default && !is_after {
             continue;
         }
         let group = metric.key.group.as_ref().map(|group| format!("of {group}"));
-        let scope = joined(group.into_iter().chain(is_after.then(|| "after the steady state".to_owned())), " ");
-        let values = subject.values.entry((metric.key.metric.name(), scope)).or_default();
+        let scope = joined(
+            group
+                .into_iter()
+                .chain(is_after.then(|| "after the steady state".to_owned())),
+            " ",
+        );
+        let values = subject
+            .values
+            .entry((metric.key.metric.name(), scope))
+            .or_default();
         values.extend(metric.value.as_ref().ok().filter(|value| value.is_finite()));
     }
 }
 
-/// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass either.
+/// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass
+/// either.
 fn unproven(replay: &Replay) -> impl Iterator<Item = &String> {
     let all = classes(&replay.findings().reason_codes);
     let reasons = replay.findings().reasons.iter().zip(all.clone());
-    reasons.filter(move |(_, class)| class.blames_client() && !class.is_proven(&all)).map(|(reason, _)| reason)
+    reasons
+        .filter(move |(_, class)| class.blames_client() && !class.is_proven(&all))
+        .map(|(reason, _)| reason)
 }
 
 /// By key: the proven failures, and the losses and client bugs even if the plan allows them.
@@ -74,14 +111,26 @@ fn problems(replay: &Replay) -> BTreeMap<String, String> {
     let classes = classes(&findings.reason_codes);
     let mut gated = BTreeMap::new();
     for problem in &findings.problems {
-        let is_proven = problem.reasons.iter().any(|position| classes[*position].is_proven(&classes));
+        let is_proven = problem
+            .reasons
+            .iter()
+            .any(|position| classes[*position].is_proven(&classes));
         if is_proven || matches!(problem.kind, Kind::Lost | Kind::ClientBug) {
-            gated.entry(format!("{:?}", problem.key)).or_insert_with(|| problem.effect.clone());
+            gated
+                .entry(format!("{:?}", problem.key))
+                .or_insert_with(|| problem.effect.clone());
         }
         // A known loss can newly exceed the limit that the plan has set on it.
-        for position in problem.reasons.iter().filter(|position| classes[**position] == Class::Damage(Damage::Expectation)) {
+        for position in problem
+            .reasons
+            .iter()
+            .filter(|position| classes[**position] == Class::Damage(Damage::Expectation))
+        {
             if problem.kind == Kind::Lost {
-                gated.insert(format!("limit of {:?}", problem.key), findings.reasons[*position].clone());
+                gated.insert(
+                    format!("limit of {:?}", problem.key),
+                    findings.reasons[*position].clone(),
+                );
             }
         }
     }

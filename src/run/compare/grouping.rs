@@ -1,7 +1,8 @@
 //! Groups existing runs into variants.
 //!
-//! The caller may assign the directories to variants. Otherwise runs with the same plan, seed and Kafka version form one variant. Exactly
-//! two such runs still form two variants, because the user evidently wants them compared.
+//! The caller may assign the directories to variants. Otherwise runs with the same plan, seed and
+//! Kafka version form one variant. Exactly two such runs still form two variants, because the user
+//! evidently wants them compared.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,10 @@ impl FromStr for VariantFolders {
         if name.trim().is_empty() || folders.iter().any(|folder| folder.is_empty()) {
             return Err("expected NAME=DIR,DIR");
         }
-        Ok(Self { name: name.trim().to_owned(), folders: folders.into_iter().map(PathBuf::from).collect() })
+        Ok(Self {
+            name: name.trim().to_owned(),
+            folders: folders.into_iter().map(PathBuf::from).collect(),
+        })
     }
 }
 
@@ -52,7 +56,10 @@ pub(crate) fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, Compar
     let groups = group(&settings);
     let variants = groups.iter().map(|members| VariantFolders {
         name: name_of(&found[members[0]], &found),
-        folders: members.iter().map(|index| found[*index].folder.clone()).collect(),
+        folders: members
+            .iter()
+            .map(|index| found[*index].folder.clone())
+            .collect(),
     });
     to_variants(variants.collect(), found)
 }
@@ -62,64 +69,120 @@ pub(crate) fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, Compar
 /// # Errors
 /// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
 pub(crate) fn from_variants(variants: &[VariantFolders]) -> Result<Vec<VariantRuns>, CompareError> {
-    let mut names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
+    let mut names: Vec<&str> = variants
+        .iter()
+        .map(|variant| variant.name.as_str())
+        .collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(CompareError::VariantTwice { name: twice[0].to_owned() });
+        return Err(CompareError::VariantTwice {
+            name: twice[0].to_owned(),
+        });
     }
-    let folders: Vec<PathBuf> = variants.iter().flat_map(|variant| variant.folders.iter().cloned()).collect();
+    let folders: Vec<PathBuf> = variants
+        .iter()
+        .flat_map(|variant| variant.folders.iter().cloned())
+        .collect();
     to_variants(variants.to_vec(), read(&folders)?)
 }
 
 fn read(folders: &[PathBuf]) -> Result<Vec<LoadedRun>, CompareError> {
     if let [only] = folders {
-        return Err(CompareError::OneRun { folder: only.clone() });
+        return Err(CompareError::OneRun {
+            folder: only.clone(),
+        });
     }
     let mut found: Vec<LoadedRun> = Vec::new();
     for folder in folders {
         if Manifest::read(folder)?.is_some() {
-            return Err(CompareError::AmongRuns { folder: folder.clone() });
+            return Err(CompareError::AmongRuns {
+                folder: folder.clone(),
+            });
         }
         if found.iter().any(|run| is_same(&run.folder, folder)) {
-            return Err(CompareError::FolderTwice { folder: folder.clone() });
+            return Err(CompareError::FolderTwice {
+                folder: folder.clone(),
+            });
         }
         let (metrics, seed) = run_metrics(folder, 0, None)?;
         let kafka = metrics.versions.get("kafka").map_or("", String::as_str);
         let setting = format!("{} {seed} {kafka}", metrics.plan_sha256);
-        found.push(LoadedRun { folder: folder.clone(), metrics, setting });
+        found.push(LoadedRun {
+            folder: folder.clone(),
+            metrics,
+            setting,
+        });
     }
     renumber_by_start(found.iter_mut().map(|run| &mut run.metrics));
     Ok(found)
 }
 
 fn is_same(a: &Path, b: &Path) -> bool {
-    a == b || a.canonicalize().ok().zip(b.canonicalize().ok()).is_some_and(|(a, b)| a == b)
+    a == b
+        || a.canonicalize()
+            .ok()
+            .zip(b.canonicalize().ok())
+            .is_some_and(|(a, b)| a == b)
 }
 
-/// Groups indices by equal key, in order of first appearance. If there are only two, they stay apart.
+/// Groups indices by equal key, in order of first appearance. If there are only two, they stay
+/// apart.
 fn group(settings: &[&str]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     for (index, setting) in settings.iter().enumerate() {
-        match groups.iter_mut().find(|members| settings[members[0]] == *setting) {
+        match groups
+            .iter_mut()
+            .find(|members| settings[members[0]] == *setting)
+        {
             Some(members) => members.push(index),
             None => groups.push(vec![index]),
         }
     }
-    if groups.len() == 1 && settings.len() == 2 { vec![vec![0], vec![1]] } else { groups }
+    if groups.len() == 1 && settings.len() == 2 {
+        vec![vec![0], vec![1]]
+    } else {
+        groups
+    }
 }
 
 /// The name of the directory of a variant's first run, or its whole path if that name is ambiguous.
 fn name_of(first: &LoadedRun, found: &[LoadedRun]) -> String {
-    let is_unique = found.iter().filter(|run| run.metrics.name == first.metrics.name).count() == 1;
-    if is_unique { first.metrics.name.clone() } else { first.folder.display().to_string() }
+    let is_unique = found
+        .iter()
+        .filter(|run| run.metrics.name == first.metrics.name)
+        .count()
+        == 1;
+    if is_unique {
+        first.metrics.name.clone()
+    } else {
+        first.folder.display().to_string()
+    }
 }
 
-fn to_variants(variants: Vec<VariantFolders>, found: Vec<LoadedRun>) -> Result<Vec<VariantRuns>, CompareError> {
-    let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect_tree();
-    let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found.into_iter().map(|run| (run.folder, run.metrics)).collect_tree();
+fn to_variants(
+    variants: Vec<VariantFolders>,
+    found: Vec<LoadedRun>,
+) -> Result<Vec<VariantRuns>, CompareError> {
+    let folders: BTreeMap<u32, PathBuf> = found
+        .iter()
+        .map(|run| (run.metrics.order, run.folder.clone()))
+        .collect_tree();
+    let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found
+        .into_iter()
+        .map(|run| (run.folder, run.metrics))
+        .collect_tree();
     let variant = |variant: VariantFolders| {
-        let runs = variant.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
-        VariantRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }
+        let runs = variant
+            .folders
+            .iter()
+            .filter_map(|folder| by_folder.remove(folder))
+            .collect();
+        VariantRuns {
+            name: variant.name,
+            settings: Vec::new(),
+            is_control: false,
+            runs,
+        }
     };
     let mut grouped: Vec<VariantRuns> = variants.into_iter().map(variant).collect();
     complete(&mut grouped, &folders)?;
@@ -149,7 +212,10 @@ mod tests {
 
     #[test]
     fn a_variant_is_parsed_from_its_name_and_folders() {
-        let expected = VariantFolders { name: "before".into(), folders: vec!["a/b".into(), "c".into()] };
+        let expected = VariantFolders {
+            name: "before".into(),
+            folders: vec!["a/b".into(), "c".into()],
+        };
         assert_eq!("before=a/b, c".parse(), Ok(expected));
         for text in ["before", "=a", "before=", "before=a,,b"] {
             assert!(text.parse::<VariantFolders>().is_err(), "{text}");
@@ -159,36 +225,89 @@ mod tests {
     #[test]
     fn runs_are_grouped_automatically_or_as_specified() {
         let root = tempfile::tempdir().unwrap();
-        let folders: Vec<PathBuf> = ["x/one", "y/one", "two"].iter().map(|name| root.path().join(name)).collect();
+        let folders: Vec<PathBuf> = ["x/one", "y/one", "two"]
+            .iter()
+            .map(|name| root.path().join(name))
+            .collect();
         for folder in &folders {
             sample_run(folder, true);
         }
-        let names =
-            |variants: &[VariantRuns]| variants.iter().map(|variant| (variant.name.clone(), variant.runs.len())).collect::<Vec<_>>();
+        let names = |variants: &[VariantRuns]| {
+            variants
+                .iter()
+                .map(|variant| (variant.name.clone(), variant.runs.len()))
+                .collect::<Vec<_>>()
+        };
         let variants = of_folders(&folders[1..]).unwrap();
-        assert_eq!(names(&variants), [("one".to_owned(), 1), ("two".to_owned(), 1)]);
-        assert_eq!(variants.iter().map(|variant| variant.runs[0].order).collect::<Vec<_>>(), [1, 2]);
+        assert_eq!(
+            names(&variants),
+            [("one".to_owned(), 1), ("two".to_owned(), 1)]
+        );
+        assert_eq!(
+            variants
+                .iter()
+                .map(|variant| variant.runs[0].order)
+                .collect::<Vec<_>>(),
+            [1, 2]
+        );
         let variants = of_folders(&folders).unwrap();
         assert_eq!(names(&variants), [(folders[0].display().to_string(), 3)]);
-        let variant = |name: &str, folders: &[PathBuf]| VariantFolders { name: name.into(), folders: folders.to_vec() };
-        let variants = from_variants(&[variant("before", &folders[..1]), variant("after", &folders[1..])]).unwrap();
-        assert_eq!(names(&variants), [("before".to_owned(), 1), ("after".to_owned(), 2)]);
+        let variant = |name: &str, folders: &[PathBuf]| VariantFolders {
+            name: name.into(),
+            folders: folders.to_vec(),
+        };
+        let variants = from_variants(&[
+            variant("before", &folders[..1]),
+            variant("after", &folders[1..]),
+        ])
+        .unwrap();
+        assert_eq!(
+            names(&variants),
+            [("before".to_owned(), 1), ("after".to_owned(), 2)]
+        );
     }
 
     #[test]
     fn invalid_folders_are_rejected() {
         let root = tempfile::tempdir().unwrap();
-        let [run, comparison, empty] = ["run", "comparison", "empty"].map(|name| root.path().join(name));
+        let [run, comparison, empty] =
+            ["run", "comparison", "empty"].map(|name| root.path().join(name));
         sample_run(&run, true);
         fs::create_dir(&comparison).unwrap();
         fs::write(comparison.join(crate::run::compare::MANIFEST), "{}").unwrap();
         fs::create_dir(&empty).unwrap();
-        let of = |folders: &[&PathBuf]| of_folders(&folders.iter().map(|folder| (*folder).clone()).collect::<Vec<_>>()).unwrap_err();
+        let of = |folders: &[&PathBuf]| {
+            of_folders(
+                &folders
+                    .iter()
+                    .map(|folder| (*folder).clone())
+                    .collect::<Vec<_>>(),
+            )
+            .unwrap_err()
+        };
         assert!(matches!(of(&[&run]), CompareError::OneRun { .. }));
-        assert!(matches!(of(&[&run, &run.join(".")]), CompareError::FolderTwice { .. }));
-        assert!(matches!(of(&[&run, &comparison]), CompareError::Manifest { .. }));
+        assert!(matches!(
+            of(&[&run, &run.join(".")]),
+            CompareError::FolderTwice { .. }
+        ));
+        assert!(matches!(
+            of(&[&run, &comparison]),
+            CompareError::Manifest { .. }
+        ));
         assert!(matches!(of(&[&run, &empty]), CompareError::Replay(_)));
-        let twice = [VariantFolders { name: "a".into(), folders: vec![run] }, VariantFolders { name: "a".into(), folders: vec![empty] }];
-        assert!(matches!(from_variants(&twice), Err(CompareError::VariantTwice { .. })));
+        let twice = [
+            VariantFolders {
+                name: "a".into(),
+                folders: vec![run],
+            },
+            VariantFolders {
+                name: "a".into(),
+                folders: vec![empty],
+            },
+        ];
+        assert!(matches!(
+            from_variants(&twice),
+            Err(CompareError::VariantTwice { .. })
+        ));
     }
 }

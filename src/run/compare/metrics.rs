@@ -16,16 +16,28 @@ const CURVE: [(&str, f64); 6] = [
     ("latency.max", 100.0),
 ];
 
-/// All metrics, main ones first, and the latency curves. The metrics of a sole group duplicate the totals and are dropped, because every
-/// extra test reduces the power of the others.
+/// All metrics, main ones first, and the latency curves. The metrics of a sole group duplicate the
+/// totals and are dropped, because every extra test reduces the power of the others.
 pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
-        let of_kind = metrics.iter().filter(move |entry| entry.key.metric.info().groups == kind);
-        of_kind.filter_map(|entry| entry.key.group.as_deref()).collect_tree::<BTreeSet<&str>>()
+        let of_kind = metrics
+            .iter()
+            .filter(move |entry| entry.key.metric.info().groups == kind);
+        of_kind
+            .filter_map(|entry| entry.key.group.as_deref())
+            .collect_tree::<BTreeSet<&str>>()
     };
-    let alone = Vec::from_iter([Groups::Producers, Groups::Requesters].into_iter().filter(|kind| names(*kind).len() == 1));
-    let metrics: Vec<&MetricValue> =
-        metrics.iter().filter(|entry| entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)).collect();
+    let alone = Vec::from_iter(
+        [Groups::Producers, Groups::Requesters]
+            .into_iter()
+            .filter(|kind| names(*kind).len() == 1),
+    );
+    let metrics: Vec<&MetricValue> = metrics
+        .iter()
+        .filter(|entry| {
+            entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)
+        })
+        .collect();
     let mut all: Vec<RunMetric> = metrics.iter().map(|entry| of_metric(entry)).collect();
     all.order_by_key(|entry| entry.name.main_place().unwrap_or(usize::MAX));
     (all, curves(&metrics))
@@ -33,7 +45,11 @@ pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoi
 
 fn of_metric(entry: &MetricValue) -> RunMetric {
     let key = &entry.key;
-    let name = MetricName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() };
+    let name = MetricName {
+        metric: key.metric.name().to_owned(),
+        group: key.group.clone(),
+        window: key.window.to_string(),
+    };
     RunMetric {
         unit: key.metric.info().unit,
         value: entry.value.clone().ok().filter(|value| value.is_finite()),
@@ -50,25 +66,44 @@ type Scope = (Option<String>, Window);
 fn curves(metrics: &[&MetricValue]) -> Vec<LatencyPoints> {
     let mut curves: BTreeMap<Scope, Vec<(f64, f64)>> = BTreeMap::new();
     for (metric, percentile) in CURVE {
-        for entry in metrics.iter().filter(|entry| entry.key.metric.name() == metric) {
+        for entry in metrics
+            .iter()
+            .filter(|entry| entry.key.metric.name() == metric)
+        {
             if let Ok(value) = entry.value {
-                curves.entry((entry.key.group.clone(), entry.key.window.clone())).or_default().push((percentile, value));
+                curves
+                    .entry((entry.key.group.clone(), entry.key.window.clone()))
+                    .or_default()
+                    .push((percentile, value));
             }
         }
     }
-    let whole = curves.into_iter().filter(|(_, points)| points.len() == CURVE.len());
+    let whole = curves
+        .into_iter()
+        .filter(|(_, points)| points.len() == CURVE.len());
     whole
         .map(|((group, window), points)| LatencyPoints {
-            name: MetricName { metric: "latency".to_owned(), group, window: window.to_string() },
+            name: MetricName {
+                metric: "latency".to_owned(),
+                group,
+                window: window.to_string(),
+            },
             points,
         })
         .collect()
 }
 
-/// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no partitions.
+/// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no
+/// partitions.
 pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
-    let all = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.metrics);
-    let known: BTreeSet<MetricName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect_tree();
+    let all = variants
+        .iter()
+        .flat_map(|variant| &variant.runs)
+        .flat_map(|run| &run.metrics);
+    let known: BTreeSet<MetricName> = all
+        .filter(|entry| entry.value.is_some())
+        .map(|entry| entry.name.clone())
+        .collect_tree();
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
         run.metrics.retain(|entry| known.contains(&entry.name));
     }
@@ -84,11 +119,11 @@ mod tests {
 
     fn metrics(groups: &[&str]) -> Vec<MetricValue> {
         let groups: Vec<(&str, u32)> = groups.iter().map(|name| (*name, 1)).collect();
-        let stream = Sample::new(&groups).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
-            Pair("steady", 0, 0),
-            10_000,
-            Some(19_000),
-        );
+        let stream = Sample::new(&groups)
+            .pairs("steady", 1, 2)
+            .load("steady", -2, 20)
+            .step(1, "kill", "2", 10_000)
+            .gap(Pair("steady", 0, 0), 10_000, Some(19_000));
         let analysis = Analysis::of_sample(&stream.end(20_000));
         analysis.metrics(&analysis.finish())
     }
@@ -103,12 +138,22 @@ mod tests {
     #[test]
     fn main_metrics_come_first_and_names_are_unique() {
         let (metrics, _) = of_run(&metrics(&["steady", "other"]));
-        assert_eq!((metrics[0].name.to_string().as_str(), metrics[0].value), ("outage.max (steps)", Some(9_000.0)));
+        assert_eq!(
+            (metrics[0].name.to_string().as_str(), metrics[0].value),
+            ("outage.max (steps)", Some(9_000.0))
+        );
         let mains = metrics.iter().take_while(|entry| entry.is_main).count();
-        assert!(mains > 10 && metrics[mains..].iter().all(|entry| !entry.is_main), "{mains}");
+        assert!(
+            mains > 10 && metrics[mains..].iter().all(|entry| !entry.is_main),
+            "{mains}"
+        );
         let names: BTreeSet<&MetricName> = metrics.iter().map(|entry| &entry.name).collect();
         assert_eq!(names.len(), metrics.len());
-        assert!(metrics.iter().any(|entry| entry.name.group.as_deref() == Some("steady")));
+        assert!(
+            metrics
+                .iter()
+                .any(|entry| entry.name.group.as_deref() == Some("steady"))
+        );
     }
 
     #[test]
@@ -122,14 +167,25 @@ mod tests {
     fn a_metric_that_no_run_measured_is_dropped() {
         let run = |metrics| RunMetrics::sample(1, metrics);
         let entry = |metric, value| RunMetric::sample(metric, Unit::Count, value);
-        let variant = |runs: Vec<RunMetrics>| VariantRuns { name: "c".into(), settings: Vec::new(), is_control: false, runs };
+        let variant = |runs: Vec<RunMetrics>| VariantRuns {
+            name: "c".into(),
+            settings: Vec::new(),
+            is_control: false,
+            runs,
+        };
         let mut variants = [
             variant(vec![run(vec![entry("a", None), entry("b", None)])]),
             variant(vec![run(vec![entry("a", Some(1.0)), entry("b", None)])]),
         ];
         drop_unknown(&mut variants);
         for run in variants.iter().flat_map(|variant| &variant.runs) {
-            assert_eq!(run.metrics.iter().map(|entry| entry.name.metric.as_str()).collect::<Vec<_>>(), ["a"]);
+            assert_eq!(
+                run.metrics
+                    .iter()
+                    .map(|entry| entry.name.metric.as_str())
+                    .collect::<Vec<_>>(),
+                ["a"]
+            );
         }
     }
 
@@ -138,8 +194,17 @@ mod tests {
         let (_, curves) = of_run(&metrics(&["steady", "other"]));
         assert!(!curves.is_empty());
         for curve in curves {
-            let percentiles: Vec<f64> = curve.points.iter().map(|(percentile, _)| *percentile).collect();
-            assert_eq!(percentiles, CURVE.map(|(_, percentile)| percentile), "{:?}", curve.name);
+            let percentiles: Vec<f64> = curve
+                .points
+                .iter()
+                .map(|(percentile, _)| *percentile)
+                .collect();
+            assert_eq!(
+                percentiles,
+                CURVE.map(|(_, percentile)| percentile),
+                "{:?}",
+                curve.name
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Runs a comparison: several variants of one plan, each repeated, in an order that spreads machine drift evenly over them.
+//! Runs a comparison: several variants of one plan, each repeated, in an order that spreads machine
+//! drift evenly over them.
 //!
 //! ```text
 //! plan::vary (variants) -> manifest (order) -> folder (new or resumed) -> runner -> series, once per run

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 const CLUSTER_OVERHEAD: Duration = Duration::from_secs(20);
-/// Estimated overhead of a run: creating topics and clients, draining, restoring the cluster and reading files.
+/// Estimated overhead of a run: creating topics and clients, draining, restoring the cluster and
+/// reading files.
 const RUN_OVERHEAD: Duration = Duration::from_secs(6);
 
 /// The overhead of runs beyond their planned load time.
@@ -18,21 +19,45 @@ pub(crate) struct Pace {
 impl Pace {
     /// An estimator without any finished runs.
     pub(crate) fn new(one_cluster: bool) -> Self {
-        Self { one_cluster, overhead: Duration::ZERO, runs: 0 }
+        Self {
+            one_cluster,
+            overhead: Duration::ZERO,
+            runs: 0,
+        }
     }
 
-    /// Records a finished run: its planned load time and its actual duration, excluding the start of a shared cluster.
+    /// Records a finished run: its planned load time and its actual duration, excluding the start
+    /// of a shared cluster.
     pub(crate) fn took(&mut self, load: Duration, total: Duration) {
         self.overhead += total.saturating_sub(load);
         self.runs += 1;
     }
 
-    /// The expected duration of runs with these load times. Set `with_start` if the shared cluster has yet to start.
-    pub(crate) fn expects(&self, loads: impl IntoIterator<Item = Duration>, with_start: bool) -> Duration {
-        let estimate = if self.one_cluster { RUN_OVERHEAD } else { RUN_OVERHEAD + CLUSTER_OVERHEAD };
-        let overhead = if self.runs == 0 { estimate } else { self.overhead / self.runs };
-        let start = if self.one_cluster && with_start { CLUSTER_OVERHEAD } else { Duration::ZERO };
-        loads.into_iter().fold(start, |sum, load| sum.saturating_add(load).saturating_add(overhead))
+    /// The expected duration of runs with these load times. Set `with_start` if the shared cluster
+    /// has yet to start.
+    pub(crate) fn expects(
+        &self,
+        loads: impl IntoIterator<Item = Duration>,
+        with_start: bool,
+    ) -> Duration {
+        let estimate = if self.one_cluster {
+            RUN_OVERHEAD
+        } else {
+            RUN_OVERHEAD + CLUSTER_OVERHEAD
+        };
+        let overhead = if self.runs == 0 {
+            estimate
+        } else {
+            self.overhead / self.runs
+        };
+        let start = if self.one_cluster && with_start {
+            CLUSTER_OVERHEAD
+        } else {
+            Duration::ZERO
+        };
+        loads.into_iter().fold(start, |sum, load| {
+            sum.saturating_add(load).saturating_add(overhead)
+        })
     }
 }
 
@@ -59,20 +84,34 @@ mod tests {
         let loads = || [seconds(30), seconds(60)];
         let mut pace = Pace::new(true);
         assert_eq!(pace.expects(loads(), true), seconds(20 + 36 + 66));
-        assert_eq!(Pace::new(false).expects(loads(), true), seconds(56 + 86), "each run has a cluster of its own");
+        assert_eq!(
+            Pace::new(false).expects(loads(), true),
+            seconds(56 + 86),
+            "each run has a cluster of its own"
+        );
         pace.took(seconds(30), seconds(34));
         pace.took(seconds(60), seconds(68));
         assert_eq!(pace.expects(loads(), false), seconds(36 + 66));
         pace.took(seconds(60), seconds(20));
-        assert_eq!(pace.expects([seconds(0)], false), seconds(4), "a run that ends early takes no time off others");
+        assert_eq!(
+            pace.expects([seconds(0)], false),
+            seconds(4),
+            "a run that ends early takes no time off others"
+        );
         assert_eq!(pace.expects([], false), Duration::ZERO);
     }
 
     #[test]
     fn durations_are_rounded_for_display() {
-        for (time, expected) in
-            [(0, "0 s"), (89, "89 s"), (90, "2 min"), (860, "14 min"), (3_569, "59 min"), (3_570, "1 h 0 min"), (7_530, "2 h 6 min")]
-        {
+        for (time, expected) in [
+            (0, "0 s"),
+            (89, "89 s"),
+            (90, "2 min"),
+            (860, "14 min"),
+            (3_569, "59 min"),
+            (3_570, "1 h 0 min"),
+            (7_530, "2 h 6 min"),
+        ] {
             assert_eq!(describe_time(seconds(time)), expected);
         }
     }

@@ -1,7 +1,8 @@
-//! Per-second series of a few metrics in the baseline window. They are the only samples available when each variant has a single run.
+//! Per-second series of a few metrics in the baseline window. They are the only samples available
+//! when each variant has a single run.
 //!
-//! A series is named after its metric. One that lacks any second is dropped, because the statistics (`analyze::compare`) need consecutive
-//! samples.
+//! A series is named after its metric. One that lacks any second is dropped, because the statistics
+//! (`analyze::compare`) need consecutive samples.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,7 +19,10 @@ use crate::report::replay::ReplayError;
 
 /// The series of a stored run.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
-    let no_events = |source| ReplayError::NoEvents { folder: folder.to_owned(), source };
+    let no_events = |source| ReplayError::NoEvents {
+        folder: folder.to_owned(),
+        source,
+    };
     let mut seconds = BaselineSeconds::default();
     for timed in EventReader::open(folder).map_err(no_events)? {
         seconds.fold(&timed.map_err(no_events)?);
@@ -61,30 +65,47 @@ impl BaselineSeconds {
                 self.latencies.remove(&sample.second);
             }
         }
-        let requests = sample.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum::<u64>());
+        let requests = sample
+            .metadata_requests
+            .as_ref()
+            .map(|by_reason| by_reason.values().sum::<u64>());
         let sum = self.requests.entry(sample.second).or_insert(Some(0));
         *sum = sum.zip(requests).map(|(sum, more)| sum + more);
     }
 
     fn broker(&mut self, sample: &BrokerSecond) {
         let Some(usage) = sample.usage else { return };
-        let before = self.last_usage.insert(sample.node, (sample.second, usage)).filter(|(second, _)| second + 1 == sample.second);
+        let before = self
+            .last_usage
+            .insert(sample.node, (sample.second, usage))
+            .filter(|(second, _)| second + 1 == sample.second);
         if let Some((_, before)) = before
             && self.is_in(sample.second)
             && let Some((used_us, passed_us)) = usage.cpu_since(&before)
         {
-            self.cpu.entry(sample.second).or_default().push(100.0 * used_us as f64 / passed_us as f64);
+            self.cpu
+                .entry(sample.second)
+                .or_default()
+                .push(100.0 * used_us as f64 / passed_us as f64);
         }
     }
 
     /// The conversions are exact, because per-second values are far below 2^53.
     fn series(&self) -> Vec<RunSeries> {
-        let quantile_ms = |second: &i64, quantile| Some(self.latencies.get(second)?.quantile_us(quantile)? as f64 / 1_000.0);
-        let mean_cpu = |second: &i64| self.cpu.get(second).map(|nodes| nodes.iter().sum::<f64>() / nodes.len() as f64);
+        let quantile_ms = |second: &i64, quantile| {
+            Some(self.latencies.get(second)?.quantile_us(quantile)? as f64 / 1_000.0)
+        };
+        let mean_cpu = |second: &i64| {
+            self.cpu
+                .get(second)
+                .map(|nodes| nodes.iter().sum::<f64>() / nodes.len() as f64)
+        };
         let all = [
             self.of_each("latency.p50", Unit::Ms, |second| quantile_ms(second, 0.5)),
             self.of_each("latency.p99", Unit::Ms, |second| quantile_ms(second, 0.99)),
-            self.of_each("metadata-requests.per-second", Unit::PerSecond, |second| self.requests.get(second)?.map(|count| count as f64)),
+            self.of_each("metadata-requests.per-second", Unit::PerSecond, |second| {
+                self.requests.get(second)?.map(|count| count as f64)
+            }),
             // The first second of a baseline without a warm-up has no reading before it.
             self.of_each("broker.cpu-percent", Unit::Percent, mean_cpu),
         ];
@@ -92,10 +113,25 @@ impl BaselineSeconds {
     }
 
     /// A series with a value for each second; `None` if any is missing.
-    fn of_each(&self, metric: &str, unit: Unit, value: impl Fn(&i64) -> Option<f64>) -> Option<RunSeries> {
+    fn of_each(
+        &self,
+        metric: &str,
+        unit: Unit,
+        value: impl Fn(&i64) -> Option<f64>,
+    ) -> Option<RunSeries> {
         let seconds: Option<Vec<f64>> = (0..self.length).map(|second| value(&second)).collect();
-        let name = MetricName { metric: metric.to_owned(), group: None, window: "baseline".to_owned() };
-        seconds.filter(|seconds| !seconds.is_empty()).map(|seconds| RunSeries { name, unit, seconds })
+        let name = MetricName {
+            metric: metric.to_owned(),
+            group: None,
+            window: "baseline".to_owned(),
+        };
+        seconds
+            .filter(|seconds| !seconds.is_empty())
+            .map(|seconds| RunSeries {
+                name,
+                unit,
+                seconds,
+            })
     }
 }
 
@@ -111,19 +147,29 @@ mod tests {
         for event in &sample.end(20_000).events {
             seconds.fold(event);
         }
-        seconds.series().into_iter().map(|series| (series.name.metric, series.seconds)).collect()
+        seconds
+            .series()
+            .into_iter()
+            .map(|series| (series.name.metric, series.seconds))
+            .collect()
     }
 
     fn node(stream: Sample, node: i32, second: i64, cpu_ms: u64) -> Sample {
         stream.broker(node, second, |sample| {
-            let usage = Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: Some(cpu_ms * 1_000), ..Usage::default() };
+            let usage = Usage {
+                read_at_us: (second + 1) * 1_000_000,
+                cpu_us_total: Some(cpu_ms * 1_000),
+                ..Usage::default()
+            };
             sample.usage = Some(usage);
         })
     }
 
     #[test]
     fn seconds_of_the_baseline_are_those_of_all_groups_and_nodes() {
-        let mut stream = Sample::new(&[("a", 1), ("b", 1)]).load("a", -2, 12).load("b", -2, 12);
+        let mut stream = Sample::new(&[("a", 1), ("b", 1)])
+            .load("a", -2, 12)
+            .load("b", -2, 12);
         for second in -1..12 {
             stream = node(stream, 1, second, 5_000 + 100 * (second + 1).unsigned_abs());
             stream = node(stream, 2, second, 7_000 + 300 * (second + 1).unsigned_abs());
@@ -137,14 +183,24 @@ mod tests {
     #[test]
     fn a_series_with_a_gap_is_left_out() {
         let series = series_of(Sample::new(&[("a", 1)]).load("a", -2, 5).load("a", 6, 12));
-        assert!(!series.contains_key("latency.p99") && !series.contains_key("broker.cpu-percent"), "{series:?}");
+        assert!(
+            !series.contains_key("latency.p99") && !series.contains_key("broker.cpu-percent"),
+            "{series:?}"
+        );
     }
 
     #[test]
     fn series_are_named_after_existing_metrics() {
         let stream = Sample::new(&[("a", 1)]).load("a", -2, 12);
         for metric in series_of(stream).keys() {
-            assert!(MetricId::find(metric).unwrap().info().windows.know(&Window::Baseline), "{metric}");
+            assert!(
+                MetricId::find(metric)
+                    .unwrap()
+                    .info()
+                    .windows
+                    .know(&Window::Baseline),
+                "{metric}"
+            );
         }
     }
 }

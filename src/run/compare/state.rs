@@ -1,6 +1,8 @@
-//! Derives the state of a comparison's runs from their directories, and sets aside runs that are repeated.
+//! Derives the state of a comparison's runs from their directories, and sets aside runs that are
+//! repeated.
 //!
-//! A run is finished when its `run.json` has a verdict other than INTERRUPTED. The final verdict is written at the end of the run.
+//! A run is finished when its `run.json` has a verdict other than INTERRUPTED. The final verdict is
+//! written at the end of the run.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -26,7 +28,8 @@ pub enum State {
     Broken,
     /// It finished with this verdict.
     Finished(Verdict),
-    /// It finished, but is excluded from the comparison: its verdict is UNKNOWN, or a step did not take effect.
+    /// It finished, but is excluded from the comparison: its verdict is UNKNOWN, or a step did not
+    /// take effect.
     Unusable(Verdict),
 }
 
@@ -61,7 +64,8 @@ struct StoredStep {
 impl StoredRun {
     fn is_usable(&self) -> bool {
         let is_done = |step: &StoredStep| step.outcome.as_deref() == Some(StepOutcome::Done.name());
-        let is_sound = self.verdict != Verdict::Unknown || verdict::lacks_only_audit(self.reason_codes.iter().map(String::as_str));
+        let is_sound = self.verdict != Verdict::Unknown
+            || verdict::lacks_only_audit(self.reason_codes.iter().map(String::as_str));
         is_sound && self.steps.iter().all(is_done)
     }
 }
@@ -69,7 +73,8 @@ impl StoredRun {
 /// The state of the run in `folder`.
 ///
 /// # Errors
-/// If the directory cannot be read or has a newer format. Such a run must not be set aside as broken.
+/// If the directory cannot be read or has a newer format. Such a run must not be set aside as
+/// broken.
 pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     let is_empty = match fs::read_dir(folder) {
         Ok(mut entries) => entries.next().is_none(),
@@ -87,7 +92,11 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
         Err(error) => return Err(CompareError::at(&path)(error)),
     };
     Ok(match serde_json::from_str::<StoredRun>(&text) {
-        Ok(StoredRun { verdict: Verdict::Interrupted, .. }) | Err(_) => State::Broken,
+        Ok(StoredRun {
+            verdict: Verdict::Interrupted,
+            ..
+        })
+        | Err(_) => State::Broken,
         Ok(ended) if ended.is_usable() => State::Finished(ended.verdict),
         Ok(ended) => State::Unusable(ended.verdict),
     })
@@ -98,15 +107,25 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
 /// # Errors
 /// As `state_of`.
 pub fn states(folder: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
-    manifest.runs.iter().map(|run| state_of(&folder.join(RUNS).join(&run.folder))).collect()
+    manifest
+        .runs
+        .iter()
+        .map(|run| state_of(&folder.join(RUNS).join(&run.folder)))
+        .collect()
 }
 
 /// Moves a run's directory to `set-aside/`, with the first free number as a suffix.
 pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareError> {
     let aside = folder.join(SET_ASIDE);
     fs::create_dir_all(&aside).map_err(CompareError::at(&aside))?;
-    let free = (1_u32..).map(|number| aside.join(format!("{run}-{number}"))).find(|path| !path.exists());
-    let Some(free) = free else { return Err(CompareError::at(&aside)(io::Error::other("no unused directory name is available"))) };
+    let free = (1_u32..)
+        .map(|number| aside.join(format!("{run}-{number}")))
+        .find(|path| !path.exists());
+    let Some(free) = free else {
+        return Err(CompareError::at(&aside)(io::Error::other(
+            "no unused directory name is available",
+        )));
+    };
     let from = folder.join(RUNS).join(run);
     fs::rename(&from, &free).map_err(CompareError::at(&from))?;
     Ok(free)
@@ -154,15 +173,31 @@ mod tests {
             state_of(root.path()).unwrap()
         };
         let rows = [
-            (r#"{"verdict": "UNKNOWN"}"#, State::Unusable(Verdict::Unknown)),
-            (r#"{"verdict": "FAIL", "steps": [{"outcome": "done"}, {"outcome": "no-op"}]}"#, State::Unusable(Verdict::Fail)),
-            (r#"{"verdict": "FAIL", "steps": [{"outcome": null}]}"#, State::Unusable(Verdict::Fail)),
-            (r#"{"verdict": "FAIL", "steps": [{"outcome": "done"}]}"#, State::Finished(Verdict::Fail)),
+            (
+                r#"{"verdict": "UNKNOWN"}"#,
+                State::Unusable(Verdict::Unknown),
+            ),
+            (
+                r#"{"verdict": "FAIL", "steps": [{"outcome": "done"}, {"outcome": "no-op"}]}"#,
+                State::Unusable(Verdict::Fail),
+            ),
+            (
+                r#"{"verdict": "FAIL", "steps": [{"outcome": null}]}"#,
+                State::Unusable(Verdict::Fail),
+            ),
+            (
+                r#"{"verdict": "FAIL", "steps": [{"outcome": "done"}]}"#,
+                State::Finished(Verdict::Fail),
+            ),
         ];
         for (text, expected) in rows {
             let found = state(text);
             assert_eq!(found, expected, "{text}");
-            assert_eq!((found.is_missing(false), found.is_missing(true)), (false, matches!(found, State::Unusable(_))), "{text}");
+            assert_eq!(
+                (found.is_missing(false), found.is_missing(true)),
+                (false, matches!(found, State::Unusable(_))),
+                "{text}"
+            );
         }
         assert!(State::Broken.is_missing(false) && State::Missing.is_missing(false));
     }
@@ -174,8 +209,14 @@ mod tests {
         for number in 1..=2 {
             sample_run(&root.path().join(RUNS).join("003-2s"), false);
             let aside = set_aside(root.path(), "003-2s").unwrap();
-            assert_eq!(aside.file_name().unwrap().to_str().unwrap(), format!("003-2s-{number}"));
-            assert_eq!(state_of(&root.path().join(RUNS).join("003-2s")).unwrap(), State::Missing);
+            assert_eq!(
+                aside.file_name().unwrap().to_str().unwrap(),
+                format!("003-2s-{number}")
+            );
+            assert_eq!(
+                state_of(&root.path().join(RUNS).join("003-2s")).unwrap(),
+                State::Missing
+            );
         }
         assert_eq!(count_set_aside(root.path()), 2);
     }

@@ -1,4 +1,5 @@
-//! Ends a run that would fill a disk, endangers or has lost its cluster, or was suspended, and disconnects its programs on every exit.
+//! Ends a run that would fill a disk, endangers or has lost its cluster, or was suspended, and
+//! disconnects its programs on every exit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,8 +18,12 @@ use crate::run::{RunError, disk};
 use crate::ui::colour::Tone;
 
 impl Run<'_> {
-    /// A run that a guard stops writes its results, and then returns the reason as an error, which also ends any series of runs.
-    pub(super) async fn measure_guarded(&self, cluster: &Arc<dyn Deployment>) -> Result<PendingResults, RunError> {
+    /// A run that a guard stops writes its results, and then returns the reason as an error, which
+    /// also ends any series of runs.
+    pub(super) async fn measure_guarded(
+        &self,
+        cluster: &Arc<dyn Deployment>,
+    ) -> Result<PendingResults, RunError> {
         let plan = &self.options.plan;
         // A claim that was cancelled could take effect after the teardown.
         tokio::select! {
@@ -28,9 +33,13 @@ impl Run<'_> {
         let mut measuring = Box::pin(self.measure(cluster));
         let reason = tokio::select! {
             biased;
-            Some(danger) = cluster.until_unsafe() => format!("{danger}, so the run ended early to undo its faults"),
+            Some(danger) = cluster.until_unsafe() => format!(
+                "{danger}, so the run ended early to undo its faults"
+            ),
             Some(reason) = self.until_suspended() => reason,
-            Some(reason) = disk::watch(plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock) => reason,
+            Some(reason) = disk::watch(
+                plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock
+            ) => reason,
             Some(reason) = self.disk.watch_programs(&self.program_bytes) => reason,
             Some(reason) = cluster.until_lost() => reason,
             measured = &mut measuring => return measured,
@@ -38,9 +47,13 @@ impl Run<'_> {
         if !self.stop.abort(EndCause::Error, reason.clone()) {
             return measuring.await;
         }
-        // The steps end first. The clients can take seconds to close, and the faults must not wait for that.
-        let (measured, _) =
-            tokio::join!(biased; measuring, OptionFuture::from(cluster.needs_lease().then(|| self.undo_faults(&**cluster, true))));
+        // The steps end first. The clients can take seconds to close, and the faults must not wait
+        // for that.
+        let (measured, _) = tokio::join!(
+            biased;
+            measuring,
+            OptionFuture::from(cluster.needs_lease().then(|| self.undo_faults(&**cluster, true)))
+        );
         let folder = self.folder.path().to_owned();
         Ok(Box::pin(async move {
             let outcome = match async { measured?.await }.await {
@@ -55,27 +68,40 @@ impl Run<'_> {
     pub(super) async fn undo_faults(&self, cluster: &dyn Deployment, stays: bool) {
         for (undo, failure) in self.guards.undo_all(cluster, self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
-            let retry = if self.is_existing { "; chaos will try again at the end of the run" } else { "" };
-            self.screen.note(Tone::Warning, &format!("cannot {undo}: {failure}{retry}"));
+            let retry = if self.is_existing {
+                "; chaos will try again at the end of the run"
+            } else {
+                ""
+            };
+            self.screen
+                .note(Tone::Warning, &format!("cannot {undo}: {failure}{retry}"));
         }
     }
 
-    /// After a suspension, the writers in other processes have stopped, and those in this one would send all their overdue records at once.
+    /// After a suspension, the writers in other processes have stopped, and those in this one would
+    /// send all their overdue records at once.
     async fn until_suspended(&self) -> Option<String> {
         let writes_elsewhere = self.options.site.writes_elsewhere(&self.options.plan);
         if !writes_elsewhere && !self.is_existing {
             return None;
         }
         loop {
-            let lapse = AbortOnDropHandle::new(tokio::spawn(heartbeat::until_lapse(self.clock.clone()))).await.ok()?;
+            let lapse =
+                AbortOnDropHandle::new(tokio::spawn(heartbeat::until_lapse(self.clock.clone())))
+                    .await
+                    .ok()?;
             let why = if writes_elsewhere {
-                "its clients in other processes must not write while it cannot watch the brokers' disks"
+                "its clients in other processes must not write while it cannot watch the brokers' \
+                 disks"
             } else if self.disk.has_room_for(lapse) {
                 continue;
             } else {
                 "the overdue records could fill a broker's disk"
             };
-            return Some(format!("chaos was suspended for {:.1} s, so the load was stopped: {why}", lapse.as_secs_f64()));
+            return Some(format!(
+                "chaos was suspended for {:.1} s, so the load was stopped: {why}",
+                lapse.as_secs_f64()
+            ));
         }
     }
 

@@ -66,8 +66,17 @@ impl Run<'_> {
         let steps_at = phases.steps_at;
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.link_proxy().map_or(0, LinkProxy::refused);
-        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&self.guards), Arc::clone(&step_events) as _);
-        let mut members = Control { prefix: plan.prefix(), ..Control::default() };
+        let runner = StepRunner::on(
+            cluster,
+            self.clock.clone(),
+            plan.seed,
+            Arc::clone(&self.guards),
+            Arc::clone(&step_events) as _,
+        );
+        let mut members = Control {
+            prefix: plan.prefix(),
+            ..Control::default()
+        };
         for workload in &self.workloads {
             workload.register(&mut members);
         }
@@ -76,25 +85,67 @@ impl Run<'_> {
             match plan.watch {
                 Some(watch) => self.watch(watch, &events).await,
                 // Step failures are recorded as events, and reach the verdict that way.
-                None => _ = runner.with_ledger(Arc::clone(ledger)).run(&plan.steps, steps_at).await,
+                None => {
+                    _ = runner
+                        .with_ledger(Arc::clone(ledger))
+                        .run(&plan.steps, steps_at)
+                        .await
+                }
             }
         };
-        let broker_probe = BrokerProbe::new(scope::watched(plan).0, brokers::POLL_TIMEOUT, &security, self.clock.clone(), prober.traffic());
-        let polling = brokers::watch(Arc::clone(cluster) as _, broker_probe, self.clock.clone(), events.clone());
+        let broker_probe = BrokerProbe::new(
+            scope::watched(plan).0,
+            brokers::POLL_TIMEOUT,
+            &security,
+            self.clock.clone(),
+            prober.traffic(),
+        );
+        let polling = brokers::watch(
+            Arc::clone(cluster) as _,
+            broker_probe,
+            self.clock.clone(),
+            events.clone(),
+        );
         let watch = context.generator.watch(self.clock.clone(), events.clone());
         let brokers = cluster::load_listeners(cluster.nodes());
-        let workloads: Vec<&dyn Workload> =
-            self.workloads.iter().map(|workload| &**workload).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
-        let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &workloads, brokers, context: &context };
+        let workloads: Vec<&dyn Workload> = self
+            .workloads
+            .iter()
+            .map(|workload| &**workload)
+            .chain(self.fleet.iter().map(|fleet| fleet as _))
+            .collect();
+        let load = Load {
+            screen: self.screen,
+            stop: self.stop,
+            phases,
+            workloads: &workloads,
+            brokers,
+            context: &context,
+        };
         // Only the CPU of a machine that runs clients or brokers can limit the load.
-        let is_local = !self.is_existing || self.options.site.workers.is_none_or(|workers| workers.job.is_none());
-        let machine = (plan.is_load_test() && is_local).then(|| load_test::watch_machine(self.clock.clone(), events.clone()));
+        let is_local = !self.is_existing
+            || self
+                .options
+                .site
+                .workers
+                .is_none_or(|workers| workers.job.is_none());
+        let machine = (plan.is_load_test() && is_local)
+            .then(|| load_test::watch_machine(self.clock.clone(), events.clone()));
         let names_limit = handover.map(|handover| handover.names_limit);
-        let metrics = handover.map(|handover| handover.metrics.clone()).unwrap_or_default();
-        let limited =
-            plan.producers.iter().find(|group| plan.is_load_test() && (group.load == model::Load::Max || names_limit == Some(true)));
-        let observer =
-            limited.map(|group| Observer { plan, group, cluster: &**cluster, metrics: &metrics, clock: self.clock, events: &events });
+        let metrics = handover
+            .map(|handover| handover.metrics.clone())
+            .unwrap_or_default();
+        let limited = plan.producers.iter().find(|group| {
+            plan.is_load_test() && (group.load == model::Load::Max || names_limit == Some(true))
+        });
+        let observer = limited.map(|group| Observer {
+            plan,
+            group,
+            cluster: &**cluster,
+            metrics: &metrics,
+            clock: self.clock,
+            events: &events,
+        });
         let beside = async {
             self.clock.sleep_until(Some(load_start)).await;
             if let Some(handover) = &handover {
@@ -113,7 +164,10 @@ impl Run<'_> {
         let _ = polling.await;
         prober.finish().await;
         step_events.cancel_open(self.clock.now());
-        let connections = cluster.link_proxy().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
+        let connections = cluster
+            .link_proxy()
+            .map_or(0, LinkProxy::refused)
+            .saturating_sub(refused_before);
         if connections > 0 {
             events.emit(self.clock.now(), Event::ProxyRefused { connections });
         }
@@ -122,14 +176,22 @@ impl Run<'_> {
             && names_limit != Some(false)
         {
             let mut load_on_links = intake.load_on_links.clone();
-            self.unless_stopped(tokio::time::timeout(INTAKE_TIMEOUT, load_on_links.changed())).await;
-            // Workers in pods have other links. The padding is faster than the load, so it would exceed a rate that the user has set.
-            let may_pad = is_local && (!self.is_existing || observer.group.load == model::Load::Max);
+            self.unless_stopped(tokio::time::timeout(
+                INTAKE_TIMEOUT,
+                load_on_links.changed(),
+            ))
+            .await;
+            // Workers in pods have other links. The padding is faster than the load, so it would
+            // exceed a rate that the user has set.
+            let may_pad =
+                is_local && (!self.is_existing || observer.group.load == model::Load::Max);
             let load = load_on_links.borrow().filter(|_| may_pad);
-            self.unless_stopped(Box::pin(observer.probe_links(load))).await;
+            self.unless_stopped(Box::pin(observer.probe_links(load)))
+                .await;
         }
         // After a stop, a lent cluster is not used for another run.
-        let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());
+        let stays = cluster.outlives_run()
+            || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());
         self.undo_faults(cluster.as_ref(), stays).await;
         if let Some(fleet) = &self.fleet {
             workers::collect(fleet, ledger, outcome.is_ok(), self.screen, self.stop).await;
@@ -139,14 +201,21 @@ impl Run<'_> {
 
     /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
     async fn watch(&self, WatchSpec { duration }: WatchSpec, events: &EventSink) {
-        self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
+        self.screen.note(
+            Tone::Plain,
+            "watching; start the maintenance now, and press Ctrl-C to finish",
+        );
         self.screen.phase("watching", duration);
         let began = self.clock.now();
         let ended_by = tokio::select! {
             signal = self.stop.next_signal() => signal.map(str::to_owned),
             () = self.clock.sleep_until(duration.map(|duration| began + duration)) => None,
         };
-        let watched = Watched { duration_ms: millis(self.clock.now().since(began)), planned_ms: duration.map(millis), ended_by };
+        let watched = Watched {
+            duration_ms: millis(self.clock.now().since(began)),
+            planned_ms: duration.map(millis),
+            ended_by,
+        };
         events.emit(self.clock.now(), RunEvent::Watched(watched).into_event());
     }
 }

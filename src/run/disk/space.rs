@@ -1,4 +1,5 @@
-//! The free space of a broker, the reserve that a command leaves there, and whether a load may go on. Pure.
+//! The free space of a broker, the reserve that a command leaves there, and whether a load may go
+//! on. Pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ const RESERVE_BYTES_MIN: u64 = 16_000_000;
 /// The reserve of a volume whose tenth is less, if it has twice as much free.
 const USUAL_RESERVE_BYTES: u64 = 1_000_000_000;
 
-/// The free space of each log directory when a command first saw it. All its runs share this, so they cannot lower the reserve.
+/// The free space of each log directory when a command first saw it. All its runs share this, so
+/// they cannot lower the reserve.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskBudget(Arc<Mutex<BTreeMap<(BrokerId, String), u64>>>);
 
@@ -39,15 +41,27 @@ impl DiskBudget {
         let mut first = self.0.lock();
         let space = |directory: &LogDir| {
             let (total, free) = directory.total_bytes.zip(directory.usable_bytes)?;
-            Some(Space { total, free, first_free: *first.entry((broker, directory.path.clone())).or_insert(free) })
+            Some(Space {
+                total,
+                free,
+                first_free: *first
+                    .entry((broker, directory.path.clone()))
+                    .or_insert(free),
+            })
         };
-        directories.iter().filter_map(space).min_by_key(|space| i128::from(space.free) - i128::from(space.reserve()))
+        directories
+            .iter()
+            .filter_map(space)
+            .min_by_key(|space| i128::from(space.free) - i128::from(space.reserve()))
     }
 }
 
 impl Space {
     pub(super) fn reserve(self) -> u64 {
-        (self.total / 10).max(USUAL_RESERVE_BYTES).min(self.first_free / 2).max(RESERVE_BYTES_MIN)
+        (self.total / 10)
+            .max(USUAL_RESERVE_BYTES)
+            .min(self.first_free / 2)
+            .max(RESERVE_BYTES_MIN)
     }
 
     /// What the load may still use.
@@ -62,12 +76,18 @@ impl Space {
     }
 
     pub(super) fn describe(self) -> String {
-        format!("{} are free, and the reserve is {}", bytes(self.free), bytes(self.reserve()))
+        format!(
+            "{} are free, and the reserve is {}",
+            bytes(self.free),
+            bytes(self.reserve())
+        )
     }
 
-    /// Whether a load that has written this much could still be stopped in time at its highest rate.
+    /// Whether a load that has written this much could still be stopped in time at its highest
+    /// rate.
     pub(super) fn can_stop(self, demand: Demand, written: u64) -> bool {
-        let burst = demand.bytes_per_second_max.min(UNLIMITED_BYTES_PER_SECOND) * STOP_TIME.max(demand.unsupervised).as_secs_f64();
+        let burst = demand.bytes_per_second_max.min(UNLIMITED_BYTES_PER_SECOND)
+            * STOP_TIME.max(demand.unsupervised).as_secs_f64();
         self.free >= RESERVE_BYTES_MIN + burst.min(demand.bytes_max - written as f64) as u64
     }
 
@@ -76,9 +96,13 @@ impl Space {
         let space = self.describe();
         let expected = demand.expected_bytes as u64;
         if expected > self.available() {
-            return Some(format!("it writes about {} there, {space}; write less, or free some space", bytes(expected)));
+            return Some(format!(
+                "it writes about {} there, {space}; write less, or free some space",
+                bytes(expected)
+            ));
         }
         let hint = "lower the rate, or limit the number of records";
-        (!self.can_stop(demand, 0)).then(|| format!("it can write faster than it could be stopped, {space}; {hint}"))
+        (!self.can_stop(demand, 0))
+            .then(|| format!("it can write faster than it could be stopped, {space}; {hint}"))
     }
 }

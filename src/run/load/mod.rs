@@ -1,6 +1,8 @@
-//! The part of a run in which records are due: starts the groups, advances the phases, runs the steps and drains.
+//! The part of a run in which records are due: starts the groups, advances the phases, runs the
+//! steps and drains.
 //!
-//! The groups are always closed, and emit their last events before this returns, unless the stop is hurried.
+//! The groups are always closed, and emit their last events before this returns, unless the stop is
+//! hurried.
 
 #[cfg(test)]
 mod tests;
@@ -41,12 +43,16 @@ pub(super) struct Load<'a> {
 }
 
 impl Load<'_> {
-    /// Runs until the load is over, its work is `completed`, or the run is to stop. `steps` is started when their phase begins, and dropped
-    /// if the run ends first.
+    /// Runs until the load is over, its work is `completed`, or the run is to stop. `steps` is
+    /// started when their phase begins, and dropped if the run ends first.
     ///
     /// # Errors
     /// A group could not be started, or has failed. The other groups are ended.
-    pub(super) async fn run_until(mut self, steps: impl Future<Output = ()>, completed: &CancellationToken) -> Result<(), RunError> {
+    pub(super) async fn run_until(
+        mut self,
+        steps: impl Future<Output = ()>,
+        completed: &CancellationToken,
+    ) -> Result<(), RunError> {
         let mut handles = Vec::new();
         for workload in self.workloads {
             handles.push(workload.start(&self.brokers, self.context).await?);
@@ -55,7 +61,11 @@ impl Load<'_> {
         if self.workloads.iter().any(|workload| workload.can_extend()) {
             self.phases.hold();
         }
-        self.phases.longer_drain = self.workloads.iter().map(|workload| workload.longer_drain()).sum();
+        self.phases.longer_drain = self
+            .workloads
+            .iter()
+            .map(|workload| workload.longer_drain())
+            .sum();
         let mut announced_until = None;
         self.announce_phase(self.phases.phase());
         let mut steps = std::pin::pin!(steps);
@@ -64,8 +74,13 @@ impl Load<'_> {
         let mut announced_end = None;
         loop {
             self.decide_end(&mut announced_until);
-            // Announce the end as soon as it is known, ahead of time, so that no extra record is sent.
-            if let Some(end) = self.phases.load_end().filter(|end| announced_end != Some(*end)) {
+            // Announce the end as soon as it is known, ahead of time, so that no extra record is
+            // sent.
+            if let Some(end) = self
+                .phases
+                .load_end()
+                .filter(|end| announced_end != Some(*end))
+            {
                 for handle in &handles {
                     handle.stop_sending(end);
                 }
@@ -85,7 +100,9 @@ impl Load<'_> {
                 () = &mut steps, if in_steps => PhaseInput::StepsOver,
                 () = self.context.clock.sleep_until(until) => PhaseInput::Tick,
             };
-            let Some(phase) = self.phases.on(input, self.context.clock.now()) else { continue };
+            let Some(phase) = self.phases.on(input, self.context.clock.now()) else {
+                continue;
+            };
             self.announce_phase(phase);
             match phase {
                 Phase::Drain => {
@@ -107,7 +124,9 @@ impl Load<'_> {
             DRAIN_CUT_MAX
         } else {
             // A failure at the very end also invalidates the group's results.
-            return failed.now_or_never().map_or(Ok(()), |error| Err(error.into()));
+            return failed
+                .now_or_never()
+                .map_or(Ok(()), |error| Err(error.into()));
         };
         tokio::select! {
             _ = timeout(limit, drain) => {}
@@ -119,8 +138,14 @@ impl Load<'_> {
     /// Extends the load while an application may still recover, and shows for how long.
     fn decide_end(&mut self, announced_until: &mut Option<Moment>) {
         let now = self.context.clock.now();
-        let Some(ending) = self.phases.undecided(now) else { return };
-        let awaited: Vec<Awaited> = self.workloads.iter().flat_map(|workload| workload.awaited(now, ending)).collect();
+        let Some(ending) = self.phases.undecided(now) else {
+            return;
+        };
+        let awaited: Vec<Awaited> = self
+            .workloads
+            .iter()
+            .flat_map(|workload| workload.awaited(now, ending))
+            .collect();
         let Some(until) = awaited.iter().map(|one| one.until).max() else {
             for workload in self.workloads {
                 workload.conclude(now, ending);
@@ -129,8 +154,17 @@ impl Load<'_> {
         };
         self.phases.extend(now);
         if now > ending.planned && announced_until.is_none_or(|announced| announced < now) {
-            let names: Vec<String> = awaited.iter().map(|one| format!("`{}`", one.name)).collect();
-            self.screen.note(Tone::Plain, &format!("extending the run to wait for progress of {}", names.join(", ")));
+            let names: Vec<String> = awaited
+                .iter()
+                .map(|one| format!("`{}`", one.name))
+                .collect();
+            self.screen.note(
+                Tone::Plain,
+                &format!(
+                    "extending the run to wait for progress of {}",
+                    names.join(", ")
+                ),
+            );
             self.screen.phase("grace", Some(until.since(now)));
             *announced_until = Some(until);
         }
@@ -155,11 +189,15 @@ fn first_failure(handles: &[Box<dyn GroupHandle>]) -> BoxFuture<'static, EngineE
     if handles.is_empty() {
         return std::future::pending().boxed();
     }
-    select_all(handles.iter().map(|handle| handle.failed())).map(|(error, _, _)| error).boxed()
+    select_all(handles.iter().map(|handle| handle.failed()))
+        .map(|(error, _, _)| error)
+        .boxed()
 }
 
 fn finish(handles: Vec<Box<dyn GroupHandle>>, drain: Duration) -> BoxFuture<'static, ()> {
-    join_all(handles.into_iter().map(|handle| handle.finish(drain))).map(|_| ()).boxed()
+    join_all(handles.into_iter().map(|handle| handle.finish(drain)))
+        .map(|_| ())
+        .boxed()
 }
 
 fn name_of(phase: Phase) -> &'static str {

@@ -28,7 +28,10 @@ struct FakeGroup {
 
 impl FakeGroup {
     fn note(&self, what: String) {
-        self.calls.lock().unwrap().push((seconds(self.clock.now(), self.load_start), what));
+        self.calls
+            .lock()
+            .unwrap()
+            .push((seconds(self.clock.now(), self.load_start), what));
     }
 }
 
@@ -61,7 +64,10 @@ impl GroupHandle for FakeGroup {
                 Some(after) => tokio::time::sleep(after).await,
                 None => std::future::pending().await,
             }
-            EngineError::NotAvailable { engine: "fake", hint: "it has failed" }
+            EngineError::NotAvailable {
+                engine: "fake",
+                hint: "it has failed",
+            }
         }
         .boxed()
     }
@@ -73,23 +79,47 @@ fn seconds(at: Moment, start: Moment) -> u64 {
 
 type Outcome = (Result<(), RunError>, Vec<(u64, String)>, Vec<(u64, Phase)>);
 
-/// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery. It is stopped after `stop_after_s`, and its group fails after
-/// `fails_after_s`. Also returns the group's calls and the phases that began, each with its second.
-async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>, fails_after_s: Option<u64>) -> Outcome {
+/// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery. It is stopped after
+/// `stop_after_s`, and its group fails after `fails_after_s`. Also returns the group's calls and
+/// the phases that began, each with its second.
+async fn run(
+    steps_s: Option<u64>,
+    outstanding_s: u64,
+    stop_after_s: Option<f64>,
+    fails_after_s: Option<u64>,
+) -> Outcome {
     let clock = Clock::real();
     let stop = Stop::default();
     let load_start = clock.now();
-    let plan = model::Phases { warmup: Duration::from_secs(2), steady: Duration::from_secs(3), recovery: Duration::from_secs(4) };
+    let plan = model::Phases {
+        warmup: Duration::from_secs(2),
+        steady: Duration::from_secs(3),
+        recovery: Duration::from_secs(4),
+    };
     let phases = PhaseMachine::start(plan, steps_s.is_some(), load_start);
     let (events, mut source) = channel::channel(load_start, 0, 64);
     let calls = Calls::default();
     let outstanding = Duration::from_secs(outstanding_s);
     let fails_after = fails_after_s.map(Duration::from_secs);
-    let workloads = [&FakeGroup { calls: Arc::clone(&calls), outstanding, fails_after, clock: clock.clone(), load_start } as _];
+    let workloads = [&FakeGroup {
+        calls: Arc::clone(&calls),
+        outstanding,
+        fails_after,
+        clock: clock.clone(),
+        load_start,
+    } as _];
     let context = fixtures::context(&clock, load_start, events);
     let screen = Screen::new(Style::Quiet, false, clock);
-    let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };
-    let steps = async { tokio::time::sleep(Duration::from_secs(steps_s.unwrap_or_default())).await };
+    let load = Load {
+        screen: &screen,
+        stop: &stop,
+        phases,
+        workloads: &workloads,
+        brokers: vec![],
+        context: &context,
+    };
+    let steps =
+        async { tokio::time::sleep(Duration::from_secs(steps_s.unwrap_or_default())).await };
     let never = tokio_util::sync::CancellationToken::new();
     let stopper = async {
         if let Some(after) = stop_after_s {
@@ -106,31 +136,58 @@ fn phases_of(source: &mut EventSource) -> Vec<(u64, Phase)> {
     let events = std::iter::from_fn(|| source.try_next());
     events
         .filter_map(|timed| match timed.event {
-            Event::PhaseStarted { phase } => Some(((timed.time_us as f64 / 1e6).round() as u64, phase)),
+            Event::PhaseStarted { phase } => {
+                Some(((timed.time_us as f64 / 1e6).round() as u64, phase))
+            }
             _ => None,
         })
         .collect()
 }
 
 fn as_strs(calls: &[(u64, String)]) -> Vec<(u64, &str)> {
-    calls.iter().map(|(second, what)| (*second, what.as_str())).collect()
+    calls
+        .iter()
+        .map(|(second, what)| (*second, what.as_str()))
+        .collect()
 }
 
 #[tokio::test(start_paused = true)]
 async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known() {
     let (outcome, calls, phases) = run(Some(6), 1, None, None).await;
     outcome.unwrap();
-    let expected = [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Steps), (11, Phase::Recovery), (15, Phase::Drain), (16, Phase::End)];
+    let expected = [
+        (0, Phase::Warmup),
+        (2, Phase::Steady),
+        (5, Phase::Steps),
+        (11, Phase::Recovery),
+        (15, Phase::Drain),
+        (16, Phase::End),
+    ];
     assert_eq!(phases, expected);
-    assert_eq!(as_strs(&calls), [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]);
+    assert_eq!(
+        as_strs(&calls),
+        [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn without_steps_the_end_is_known_from_the_start() {
     let (outcome, calls, phases) = run(None, 0, None, None).await;
     outcome.unwrap();
-    assert_eq!(phases, [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Recovery), (9, Phase::Drain), (9, Phase::End)]);
-    assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]);
+    assert_eq!(
+        phases,
+        [
+            (0, Phase::Warmup),
+            (2, Phase::Steady),
+            (5, Phase::Recovery),
+            (9, Phase::Drain),
+            (9, Phase::End)
+        ]
+    );
+    assert_eq!(
+        as_strs(&calls),
+        [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -151,13 +208,17 @@ async fn a_stop_during_the_drain_waits_a_bounded_time() {
 
 #[tokio::test(start_paused = true)]
 async fn a_group_that_fails_ends_the_run_with_its_error_also_while_it_drains() {
-    for (fails_after_s, expected) in
-        [(7, vec![(7, "finish within 0"), (7, "closed")]), (10, vec![(0, "stop at 9"), (9, "finish within 10")])]
-    {
+    for (fails_after_s, expected) in [
+        (7, vec![(7, "finish within 0"), (7, "closed")]),
+        (10, vec![(0, "stop at 9"), (9, "finish within 10")]),
+    ] {
         let steps_s = (fails_after_s == 7).then_some(60);
         let (outcome, calls, phases) = run(steps_s, 5, None, Some(fails_after_s)).await;
         let error = outcome.unwrap_err();
-        assert!(matches!(error, RunError::Engine(_)) && !error.is_request_fault(), "{error}");
+        assert!(
+            matches!(error, RunError::Engine(_)) && !error.is_request_fault(),
+            "{error}"
+        );
         assert_eq!(phases.last(), Some(&(fails_after_s, Phase::End)));
         assert_eq!(as_strs(&calls), expected);
     }

@@ -1,6 +1,7 @@
 //! Finds a broker's metrics in the text of a Prometheus exporter. Pure.
 //!
-//! An exporter's rules decide the names. They are compared without case and underscores, and with the `name` label in its place.
+//! An exporter's rules decide the names. They are compared without case and underscores, and with
+//! the `name` label in its place.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use crate::record::load_test::{BrokerMetrics, REQUEST_PARTS};
 /// Some rules export a rate of at most 2 under the name that others use for the idle nanoseconds.
 const IDLE_NS_MIN: f64 = 1e3;
 
-/// The attribute `io-wait-time-ns-total`; the same without its suffix, as Strimzi's Metrics Reporter has it; and its former name.
+/// The attribute `io-wait-time-ns-total`; the same without its suffix, as Strimzi's Metrics
+/// Reporter has it; and its former name.
 const NETWORK_IDLE_NS: [&str; 3] = ["iowaittimenstotal", "iowaittimens", "iowaittimetotal"];
 
 fn normalized(name: &str) -> String {
@@ -21,32 +23,55 @@ fn normalized(name: &str) -> String {
 fn parse(line: &str) -> Option<(&str, &str, f64)> {
     let (name, rest) = line.split_at(line.find(['{', ' '])?);
     let (labels, value) = rest.rsplit_once('}').unwrap_or(("", rest));
-    Some((name, labels, value.split_whitespace().next()?.parse().ok().filter(|value: &f64| value.is_finite())?))
+    Some((
+        name,
+        labels,
+        value
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()
+            .filter(|value: &f64| value.is_finite())?,
+    ))
 }
 
 fn label_in<'a>(labels: &'a str, wanted: &str) -> Option<&'a str> {
-    let mut pairs = labels.split(['{', ',']).filter_map(|pair| pair.split_once('='));
-    pairs.find(|(key, _)| key.trim().eq_ignore_ascii_case(wanted)).map(|(_, text)| text.trim_matches('"'))
+    let mut pairs = labels
+        .split(['{', ','])
+        .filter_map(|pair| pair.split_once('='));
+    pairs
+        .find(|(key, _)| key.trim().eq_ignore_ascii_case(wanted))
+        .map(|(_, text)| text.trim_matches('"'))
 }
 
 /// The idle seconds of each listener's threads.
 fn network_idle_seconds(text: &str) -> BTreeMap<String, Vec<f64>> {
     let of_thread = |line| {
         let (name, labels, ns) = parse(line)?;
-        let thread = label_in(labels, "networkProcessor").or_else(|| label_in(labels, "network_processor"))?;
-        let is_idle_time = NETWORK_IDLE_NS.contains(&normalized(name).strip_prefix("kafkaserversocketservermetrics")?);
+        let thread = label_in(labels, "networkProcessor")
+            .or_else(|| label_in(labels, "network_processor"))?;
+        let is_idle_time = NETWORK_IDLE_NS
+            .contains(&normalized(name).strip_prefix("kafkaserversocketservermetrics")?);
         is_idle_time.then_some((label_in(labels, "listener")?, thread, ns / 1e9))
     };
     let mut threads = BTreeMap::new();
-    threads.extend(text.lines().filter_map(of_thread).map(|(listener, thread, seconds)| ((listener, thread), seconds)));
+    threads.extend(
+        text.lines()
+            .filter_map(of_thread)
+            .map(|(listener, thread, seconds)| ((listener, thread), seconds)),
+    );
     let mut listeners: BTreeMap<String, Vec<f64>> = BTreeMap::new();
     for ((listener, _), seconds) in threads {
-        listeners.entry(one_line(listener).into()).or_default().push(seconds);
+        listeners
+            .entry(one_line(listener).into())
+            .or_default()
+            .push(seconds);
     }
     listeners
 }
 
-/// The normalized name and the value of a line. It skips the metrics of requests other than Produce.
+/// The normalized name and the value of a line. It skips the metrics of requests other than
+/// Produce.
 fn sample(line: &str) -> Option<(String, f64)> {
     let (name, labels, value) = parse(line)?;
     let label = |wanted| label_in(labels, wanted);
@@ -59,9 +84,8 @@ fn sample(line: &str) -> Option<(String, f64)> {
     }
     let name = match (name.rsplit_once('_'), label("name"), label("quantile")) {
         (Some((group, attribute)), Some(metric), None) => format!("{group}{metric}{attribute}"),
-        (_, metric, Some(quantile)) => {
-            (quantile.parse() == Ok(0.5)).then(|| format!("{name}{}50thPercentile", metric.unwrap_or_default()))?
-        }
+        (_, metric, Some(quantile)) => (quantile.parse() == Ok(0.5))
+            .then(|| format!("{name}{}50thPercentile", metric.unwrap_or_default()))?,
         _ => name.to_owned(),
     };
     Some((normalized(&name), value))
@@ -73,24 +97,53 @@ pub(super) fn read(text: &str) -> Option<BrokerMetrics> {
     for (name, value) in text.lines().filter_map(sample) {
         *values.entry(name).or_insert(0.0) += value;
     }
-    let get = |name: &str, endings: &[&str]| endings.iter().find_map(|ending| values.get(&normalized(&format!("{name}{ending}"))).copied());
-    // Where a rate has one of these names too, the count is the larger value.
-    let count = |name: &str| ["count", "count_total", "total", ""].into_iter().filter_map(|ending| get(name, &[ending])).reduce(f64::max);
-    let of_requests = |metric: &str, attribute: &str| get(&format!("kafka_network_RequestMetrics_{metric}"), &[attribute]);
-    let produce_requests = count("kafka_network_RequestMetrics_LocalTimeMs");
-    let mean = |metric| of_requests(metric, "mean").or_else(|| Some(of_requests(metric, "sum")? / produce_requests?.max(1.0)));
-    let idle_ns = |pool: &str| {
-        count(&format!("kafka_server_KafkaRequestHandlerPool_{pool}RequestHandlerAvgIdlePercent")).filter(|ns| *ns >= IDLE_NS_MIN)
+    let get = |name: &str, endings: &[&str]| {
+        endings
+            .iter()
+            .find_map(|ending| values.get(&normalized(&format!("{name}{ending}"))).copied())
     };
-    // On a node that is also a KRaft controller, the metric without a prefix includes the controller's handlers, and the mean of the
-    // network threads is the controller's.
-    let is_combined = get("kafka_controller_KafkaController_LastAppliedRecordOffset", &["", "value"]).is_some();
+    // Where a rate has one of these names too, the count is the larger value.
+    let count = |name: &str| {
+        ["count", "count_total", "total", ""]
+            .into_iter()
+            .filter_map(|ending| get(name, &[ending]))
+            .reduce(f64::max)
+    };
+    let of_requests = |metric: &str, attribute: &str| {
+        get(
+            &format!("kafka_network_RequestMetrics_{metric}"),
+            &[attribute],
+        )
+    };
+    let produce_requests = count("kafka_network_RequestMetrics_LocalTimeMs");
+    let mean = |metric| {
+        of_requests(metric, "mean")
+            .or_else(|| Some(of_requests(metric, "sum")? / produce_requests?.max(1.0)))
+    };
+    let idle_ns = |pool: &str| {
+        count(&format!(
+            "kafka_server_KafkaRequestHandlerPool_{pool}RequestHandlerAvgIdlePercent"
+        ))
+        .filter(|ns| *ns >= IDLE_NS_MIN)
+    };
+    // On a node that is also a KRaft controller, the metric without a prefix includes the
+    // controller's handlers, and the mean of the network threads is the controller's.
+    let is_combined = get(
+        "kafka_controller_KafkaController_LastAppliedRecordOffset",
+        &["", "value"],
+    )
+    .is_some();
     let of_kafka = BrokerMetrics {
-        handler_idle_seconds: idle_ns("Broker").or(idle_ns("").filter(|_| !is_combined)).map(|ns| ns / 1e9),
+        handler_idle_seconds: idle_ns("Broker")
+            .or(idle_ns("").filter(|_| !is_combined))
+            .map(|ns| ns / 1e9),
         network_idle_share: if is_combined {
             None
         } else {
-            get("kafka_network_SocketServer_NetworkProcessorAvgIdlePercent", &["", "value"])
+            get(
+                "kafka_network_SocketServer_NetworkProcessorAvgIdlePercent",
+                &["", "value"],
+            )
         },
         network_idle_seconds: network_idle_seconds(text),
         produce_requests,
@@ -98,7 +151,9 @@ pub(super) fn read(text: &str) -> Option<BrokerMetrics> {
         median_ms: REQUEST_PARTS.map(|(_, metric)| of_requests(metric, "50thPercentile")),
         ..BrokerMetrics::default()
     };
-    let cpu_seconds = count("process_cpu_seconds").or(get("java_lang_OperatingSystem_ProcessCpuTime", &[""]).map(|ns| ns / 1e9));
+    let cpu_seconds =
+        count("process_cpu_seconds")
+            .or(get("java_lang_OperatingSystem_ProcessCpuTime", &[""]).map(|ns| ns / 1e9));
     (of_kafka != BrokerMetrics::default()).then(|| BrokerMetrics {
         cpu_seconds,
         gc_seconds: get("jvm_gc_collection_seconds", &["sum"]),
@@ -107,7 +162,9 @@ pub(super) fn read(text: &str) -> Option<BrokerMetrics> {
 }
 
 /// Each metric that a rule needs and the sample lacks, and what is unknown without it.
-pub(super) fn missing(sample: &BrokerMetrics) -> impl Iterator<Item = (&'static str, &'static str)> {
+pub(super) fn missing(
+    sample: &BrokerMetrics,
+) -> impl Iterator<Item = (&'static str, &'static str)> {
     let lacks_means = sample.produce_requests.is_none() || sample.mean_ms.contains(&None);
     let all = [
         (
@@ -115,12 +172,30 @@ pub(super) fn missing(sample: &BrokerMetrics) -> impl Iterator<Item = (&'static 
             "the count of the broker's own RequestHandlerAvgIdlePercent",
             "the load of the request handlers",
         ),
-        (sample.network_idle_seconds.is_empty(), "io-wait-time-ns-total of socket-server-metrics", "the load of each listener"),
-        (lacks_means, "the count with the means or sums of RequestMetrics for Produce", "the time spent waiting for followers"),
-        (sample.cpu_seconds.is_none(), "process_cpu_seconds_total", "the CPU usage"),
-        (sample.gc_seconds.is_none(), "jvm_gc_collection_seconds_sum", "the time in garbage collection"),
+        (
+            sample.network_idle_seconds.is_empty(),
+            "io-wait-time-ns-total of socket-server-metrics",
+            "the load of each listener",
+        ),
+        (
+            lacks_means,
+            "the count with the means or sums of RequestMetrics for Produce",
+            "the time spent waiting for followers",
+        ),
+        (
+            sample.cpu_seconds.is_none(),
+            "process_cpu_seconds_total",
+            "the CPU usage",
+        ),
+        (
+            sample.gc_seconds.is_none(),
+            "jvm_gc_collection_seconds_sum",
+            "the time in garbage collection",
+        ),
     ];
-    all.into_iter().filter(|(is_missing, ..)| *is_missing).map(|(_, metric, unknown)| (metric, unknown))
+    all.into_iter()
+        .filter(|(is_missing, ..)| *is_missing)
+        .map(|(_, metric, unknown)| (metric, unknown))
 }
 
 #[cfg(test)]
@@ -142,7 +217,14 @@ kafka_server_kafkarequesthandlerpool_brokerrequesthandleravgidlepercent_count_to
 kafka_network_socketserver_networkprocessoravgidle_percent 0.25"#,
         ] {
             let found = read(text).unwrap();
-            assert_eq!([found.median_ms[1], found.handler_idle_seconds, found.network_idle_share], [7.0, 2.5, 0.25].map(Some));
+            assert_eq!(
+                [
+                    found.median_ms[1],
+                    found.handler_idle_seconds,
+                    found.network_idle_share
+                ],
+                [7.0, 2.5, 0.25].map(Some)
+            );
         }
         assert_eq!(read("process_cpu_seconds_total 3\n<html>"), None);
     }
@@ -162,10 +244,23 @@ process_cpu_seconds_total 3
 jvm_gc_collection_seconds_sum{gc="G1 Young Generation",} 1"#,
         )
         .unwrap();
-        assert_eq!([found.handler_idle_seconds, found.produce_requests, found.median_ms[1]], [2.5, 40.0, 7.0].map(Some));
+        assert_eq!(
+            [
+                found.handler_idle_seconds,
+                found.produce_requests,
+                found.median_ms[1]
+            ],
+            [2.5, 40.0, 7.0].map(Some)
+        );
         assert_eq!(found.network_idle_seconds["CLIENT"], [3.0, 4.0]);
-        assert_eq!(Vec::from_iter(missing(&found).map(|(_, unknown)| unknown)), ["the time spent waiting for followers"]);
-        assert_eq!(read("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent 0.97"), None);
+        assert_eq!(
+            Vec::from_iter(missing(&found).map(|(_, unknown)| unknown)),
+            ["the time spent waiting for followers"]
+        );
+        assert_eq!(
+            read("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent 0.97"),
+            None
+        );
     }
 
     #[test]
@@ -180,7 +275,14 @@ kafka_network_requestmetrics_remotetimems_sum{request="Fetch"} 9000.0
 kafka_server_socket_server_metrics_io_wait_time_ns{listener="PLAIN-9092",networkProcessor="3"} 3.0E9"#,
         )
         .unwrap();
-        assert_eq!([found.handler_idle_seconds, found.mean_ms[1], found.mean_ms[2]], [2.5, 2.0, 10.0].map(Some));
+        assert_eq!(
+            [
+                found.handler_idle_seconds,
+                found.mean_ms[1],
+                found.mean_ms[2]
+            ],
+            [2.5, 2.0, 10.0].map(Some)
+        );
         assert_eq!(found.network_idle_seconds["PLAIN-9092"], [3.0]);
     }
 }

@@ -23,25 +23,57 @@ const RESPONSE_MIB_MAX: usize = 64;
 pub(crate) struct MetricsEndpoints(BTreeMap<BrokerId, Uri>);
 
 impl MetricsEndpoints {
-    /// Each argument is `ID=URL`, or a URL for all brokers. An error does not repeat it, because a URL can hold a secret.
-    pub(crate) fn of(arguments: &[String], brokers: &[(BrokerId, HostPort)]) -> Result<Self, String> {
+    /// Each argument is `ID=URL`, or a URL for all brokers. An error does not repeat it, because a
+    /// URL can hold a secret.
+    pub(crate) fn of(
+        arguments: &[String],
+        brokers: &[(BrokerId, HostPort)],
+    ) -> Result<Self, String> {
         let mut urls = BTreeMap::new();
         for argument in arguments {
-            let single = argument.split_once('=').and_then(|(id, url)| Some((BrokerId(id.parse().ok()?), url)));
-            if let Some((id, _)) = single.filter(|(id, _)| brokers.iter().all(|(other, _)| other != id)) {
+            let single = argument
+                .split_once('=')
+                .and_then(|(id, url)| Some((BrokerId(id.parse().ok()?), url)));
+            if let Some((id, _)) =
+                single.filter(|(id, _)| brokers.iter().all(|(other, _)| other != id))
+            {
                 return Err(format!("the cluster has no broker {id}"));
             }
-            for (id, listener) in brokers.iter().filter(|(id, _)| single.is_none_or(|(wanted, _)| wanted == *id)) {
-                let host = if listener.host.contains(':') { format!("[{}]", listener.host) } else { listener.host.to_string() };
-                let url = single.map_or(&**argument, |(_, url)| url).replace("{host}", &host).replace("{id}", &id.to_string());
-                let url = url.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
-                let url = url.ok_or("write a URL such as 'http://{host}:9404/metrics', or ID=URL for one broker")?;
-                if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-                    return Err("a URL with credentials is not supported; use an endpoint without authentication".to_owned());
+            for (id, listener) in brokers
+                .iter()
+                .filter(|(id, _)| single.is_none_or(|(wanted, _)| wanted == *id))
+            {
+                let host = if listener.host.contains(':') {
+                    format!("[{}]", listener.host)
+                } else {
+                    listener.host.to_string()
+                };
+                let url = single
+                    .map_or(&**argument, |(_, url)| url)
+                    .replace("{host}", &host)
+                    .replace("{id}", &id.to_string());
+                let url = url
+                    .parse::<Uri>()
+                    .ok()
+                    .filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+                let url = url.ok_or(
+                    "write a URL such as 'http://{host}:9404/metrics', or ID=URL for one broker",
+                )?;
+                if url
+                    .authority()
+                    .is_some_and(|authority| authority.as_str().contains('@'))
+                {
+                    return Err("a URL with credentials is not supported; use an endpoint \
+                                without authentication"
+                        .to_owned());
                 }
-                if let Some((other, _)) = urls.iter().find(|(other, of_other)| *other != id && **of_other == url) {
+                if let Some((other, _)) = urls
+                    .iter()
+                    .find(|(other, of_other)| *other != id && **of_other == url)
+                {
                     return Err(format!(
-                        "brokers {other} and {id} would have the same URL; use {{host}} or {{id}} in it, or ID=URL for each"
+                        "brokers {other} and {id} would have the same URL; use {{host}} or {{id}} \
+                         in it, or ID=URL for each"
                     ));
                 }
                 urls.insert(*id, url);
@@ -58,23 +90,38 @@ impl MetricsEndpoints {
     pub(crate) async fn check(&self) -> Result<Vec<String>, String> {
         let check = async |(node, url): (&BrokerId, &Uri)| {
             let address = url.authority().map_or("", |authority| authority.as_str());
-            scrape(url).await.map_err(|why| format!("the metrics endpoint of broker {node} at {address} {why}"))
+            scrape(url)
+                .await
+                .map_err(|why| format!("the metrics endpoint of broker {node} at {address} {why}"))
         };
         let mut brokers_without: BTreeMap<_, Vec<BrokerId>> = BTreeMap::new();
-        for (sample, node) in try_join_all(self.0.iter().map(check)).await?.iter().zip(self.brokers()) {
+        for (sample, node) in try_join_all(self.0.iter().map(check))
+            .await?
+            .iter()
+            .zip(self.brokers())
+        {
             for metric in missing(sample) {
                 brokers_without.entry(metric).or_default().push(node);
             }
         }
         let warning = |((metric, unknown), brokers): ((&str, &str), Vec<BrokerId>)| {
-            format!("the metrics of {} lack {metric}, so {unknown} is unknown; check the exporter's rules", named("broker", &brokers))
+            format!(
+                "the metrics of {} lack {metric}, so {unknown} is unknown; check the exporter's \
+                 rules",
+                named("broker", &brokers)
+            )
         };
         Ok(brokers_without.into_iter().map(warning).collect())
     }
 
     pub(super) async fn watch(&self, clock: &Clock, events: &EventSink) {
         clock.sleep_until(Some(events.origin())).await;
-        join_all(Vec::from_iter(self.0.iter().map(|(node, url)| watch_one(*node, url, clock, events)))).await;
+        join_all(Vec::from_iter(
+            self.0
+                .iter()
+                .map(|(node, url)| watch_one(*node, url, clock, events)),
+        ))
+        .await;
     }
 }
 
@@ -83,7 +130,14 @@ async fn watch_one(node: BrokerId, url: &Uri, clock: &Clock, events: &EventSink)
         let began = clock.now();
         // The benchmark warns of a broker with too few samples.
         if let Ok(sample) = scrape(url).await {
-            events.emit(began + clock.now().since(began) / 2, LoadEvent::Metrics { node, sample: Box::new(sample) }.into_event());
+            events.emit(
+                began + clock.now().since(began) / 2,
+                LoadEvent::Metrics {
+                    node,
+                    sample: Box::new(sample),
+                }
+                .into_event(),
+            );
         }
         tokio::time::sleep(INTERVAL).await;
     }
@@ -92,12 +146,17 @@ async fn watch_one(node: BrokerId, url: &Uri, clock: &Clock, events: &EventSink)
 async fn scrape(url: &Uri) -> Result<BrokerMetrics, String> {
     let request = http::client(http::system_tls(url)?, TIMEOUT)?.get(url.to_string());
     let response = tokio::time::timeout(TIMEOUT, http::exchange(request, RESPONSE_MIB_MAX)).await;
-    let (status, body) = response.map_err(|_| format!("did not respond within {} s", TIMEOUT.as_secs()))??;
+    let (status, body) =
+        response.map_err(|_| format!("did not respond within {} s", TIMEOUT.as_secs()))??;
     if !status.is_success() {
         return Err(format!("responded with {status}"));
     }
-    let sample = tokio::task::spawn_blocking(move || read(&String::from_utf8_lossy(&body))).await.map_err(|error| error.to_string())?;
-    sample.ok_or_else(|| "exports none of Kafka's request or thread metrics; check the exporter's rules".to_owned())
+    let sample = tokio::task::spawn_blocking(move || read(&String::from_utf8_lossy(&body)))
+        .await
+        .map_err(|error| error.to_string())?;
+    sample.ok_or_else(|| {
+        "exports none of Kafka's request or thread metrics; check the exporter's rules".to_owned()
+    })
 }
 
 #[cfg(test)]
@@ -107,11 +166,21 @@ mod tests {
     #[test]
     fn each_broker_needs_its_own_url_and_no_error_shows_a_secret() {
         let brokers = [1, 2].map(|id| (BrokerId(id), HostPort::new(&format!("b{id}"), 9092)));
-        let of =
-            |argument: &str| MetricsEndpoints::of(&[argument.to_owned()], &brokers).map(|all| crate::digits::joined(all.0.values(), " "));
-        assert_eq!(of("http://{host}:940{id}/metrics").unwrap(), "http://b1:9401/metrics http://b2:9402/metrics");
+        let of = |argument: &str| {
+            MetricsEndpoints::of(&[argument.to_owned()], &brokers)
+                .map(|all| crate::digits::joined(all.0.values(), " "))
+        };
+        assert_eq!(
+            of("http://{host}:940{id}/metrics").unwrap(),
+            "http://b1:9401/metrics http://b2:9402/metrics"
+        );
         assert_eq!(of("2=https://x/m?a=b").unwrap(), "https://x/m?a=b");
-        for argument in ["http://x/?hunter2", "3=http://x/?hunter2", "hunter2:9404", "http://u:hunter2@{host}/"] {
+        for argument in [
+            "http://x/?hunter2",
+            "3=http://x/?hunter2",
+            "hunter2:9404",
+            "http://u:hunter2@{host}/",
+        ] {
             assert!(!of(argument).unwrap_err().contains("hunter2"));
         }
     }

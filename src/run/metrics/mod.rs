@@ -1,7 +1,9 @@
-//! The endpoint of `chaos run --metrics`: serves the latest metrics page over HTTP/1. `intake` sets the page.
+//! The endpoint of `chaos run --metrics`: serves the latest metrics page over HTTP/1. `intake` sets
+//! the page.
 //!
-//! It has its own thread, so that a slow client cannot delay the load or the event reader. Connections, request size and request time are
-//! limited; a client that exceeds a limit is rejected and counted.
+//! It has its own thread, so that a slow client cannot delay the load or the event reader.
+//! Connections, request size and request time are limited; a client that exceeds a limit is
+//! rejected and counted.
 
 #[cfg(test)]
 mod tests;
@@ -33,7 +35,11 @@ struct ClientLimits {
     within: Duration,
 }
 
-const LIMITS: ClientLimits = ClientLimits { connections: 8, head_bytes: 8 << 10, within: Duration::from_secs(5) };
+const LIMITS: ClientLimits = ClientLimits {
+    connections: 8,
+    head_bytes: 8 << 10,
+    within: Duration::from_secs(5),
+};
 
 /// Back-off after `accept` fails, for example with too many open files.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
@@ -69,18 +75,35 @@ impl MetricsEndpoint {
         let listener = TcpListener::bind(address).map_err(cannot_listen)?;
         listener.set_nonblocking(true).map_err(cannot_listen)?;
         let address = listener.local_addr().map_err(cannot_listen)?;
-        let (page, latest) = watch::channel(exposition::text(&crate::analyze::meters::Meters::default(), &[]).into());
+        let (page, latest) = watch::channel(
+            exposition::text(&crate::analyze::meters::Meters::default(), &[]).into(),
+        );
         let rejected = Arc::<AtomicU64>::default();
         let ended = CancellationToken::new();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RunError::Thread)?;
-        let shared = Arc::new(ServerState { latest, rejected: Arc::clone(&rejected), limits });
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .map_err(RunError::Thread)?;
+        let shared = Arc::new(ServerState {
+            latest,
+            rejected: Arc::clone(&rejected),
+            limits,
+        });
         let until = ended.clone();
         let serve = move || {
             // Dropping the runtime closes any open connections.
             runtime.block_on(until.run_until_cancelled(accept(listener, shared)));
         };
-        thread::Builder::new().name("chaos-metrics".to_owned()).spawn(serve).map_err(RunError::Thread)?;
-        Ok(Self { address, page: Page(page), rejected, ended })
+        thread::Builder::new()
+            .name("chaos-metrics".to_owned())
+            .spawn(serve)
+            .map_err(RunError::Thread)?;
+        Ok(Self {
+            address,
+            page: Page(page),
+            rejected,
+            ended,
+        })
     }
 
     pub(super) fn rejected(&self) -> u64 {
@@ -102,7 +125,9 @@ struct ServerState {
 }
 
 async fn accept(listener: TcpListener, shared: Arc<ServerState>) {
-    let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
+    let Ok(listener) = tokio::net::TcpListener::from_std(listener) else {
+        return;
+    };
     let permits = Arc::new(Semaphore::new(shared.limits.connections));
     loop {
         let Ok((stream, _)) = listener.accept().await else {
@@ -129,41 +154,79 @@ async fn serve(mut stream: TcpStream, shared: &ServerState) -> bool {
     let requested = Notify::new();
     let service = hyper::service::service_fn(|request| {
         requested.notify_one();
-        std::future::ready(respond(&request, shared).inspect(|response| _ = status.set(response.status())))
+        std::future::ready(
+            respond(&request, shared).inspect(|response| _ = status.set(response.status())),
+        )
     });
     let mut http = http1::Builder::new();
-    http.keep_alive(false).half_close(true).title_case_headers(true).auto_date_header(false).max_header_size(shared.limits.head_bytes);
+    http.keep_alive(false)
+        .half_close(true)
+        .title_case_headers(true)
+        .auto_date_header(false)
+        .max_header_size(shared.limits.head_bytes);
     let deadline = async {
-        if timeout(shared.limits.within, requested.notified()).await.is_ok() {
+        if timeout(shared.limits.within, requested.notified())
+            .await
+            .is_ok()
+        {
             tokio::time::sleep(shared.limits.within).await;
         }
     };
     tokio::select! {
-        served = http.serve_connection(TokioIo::new(&mut stream), service) => return served.is_ok() && status.get() == Some(&StatusCode::OK),
+        served = http.serve_connection(
+            TokioIo::new(&mut stream), service
+        ) => return served.is_ok() && status.get() == Some(&StatusCode::OK),
         () = deadline => {}
     }
     if status.get().is_none() {
-        // hyper cannot respond without a request. The connection is closed whether or not this arrives.
-        let _ = stream.try_write(b"HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+        // hyper cannot respond without a request. The connection is closed whether or not this
+        // arrives.
+        let _ = stream.try_write(
+            b"HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+        );
     }
     false
 }
 
 fn respond<B>(request: &Request<B>, shared: &ServerState) -> hyper::http::Result<Response<String>> {
     let response = Response::builder();
-    let hint = ("text/plain; charset=utf-8", "metrics are at /metrics\n".to_owned());
+    let hint = (
+        "text/plain; charset=utf-8",
+        "metrics are at /metrics\n".to_owned(),
+    );
     let (response, (media_type, body)) = match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/metrics") => {
-            let rejected = exposition::counter(REJECTED_COUNTER.0, REJECTED_COUNTER.1, shared.rejected.load(Ordering::Relaxed));
-            (response, (exposition::MEDIA_TYPE, [&**shared.latest.borrow(), &rejected].concat()))
+            let rejected = exposition::counter(
+                REJECTED_COUNTER.0,
+                REJECTED_COUNTER.1,
+                shared.rejected.load(Ordering::Relaxed),
+            );
+            (
+                response,
+                (
+                    exposition::MEDIA_TYPE,
+                    [&**shared.latest.borrow(), &rejected].concat(),
+                ),
+            )
         }
         (_, "") => (response.status(StatusCode::BAD_REQUEST), hint),
         (&Method::GET | &Method::HEAD, _) => (response.status(StatusCode::NOT_FOUND), hint),
-        _ => (response.status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "GET, HEAD"), hint),
+        _ => (
+            response
+                .status(StatusCode::METHOD_NOT_ALLOWED)
+                .header(header::ALLOW, "GET, HEAD"),
+            hint,
+        ),
     };
-    let response = response.header(header::CONTENT_TYPE, media_type).header(header::CONTENT_LENGTH, body.len());
-    response.header(header::CACHE_CONTROL, "no-store").body(body)
+    let response = response
+        .header(header::CONTENT_TYPE, media_type)
+        .header(header::CONTENT_LENGTH, body.len());
+    response
+        .header(header::CACHE_CONTROL, "no-store")
+        .body(body)
 }
 
-const REJECTED_COUNTER: (&str, &str) =
-    ("chaos_metrics_refused_total", "Requests to this endpoint rejected as malformed, too slow or over the connection limit.");
+const REJECTED_COUNTER: (&str, &str) = (
+    "chaos_metrics_refused_total",
+    "Requests to this endpoint rejected as malformed, too slow or over the connection limit.",
+);

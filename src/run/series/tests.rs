@@ -7,7 +7,9 @@ use crate::fault::fake::FakeCluster;
 use crate::plan::{self, vary};
 use crate::run::compare::{ComparisonRunner, Manifest};
 use crate::run::conductor::tests::{FakeRuntime, PLAN};
-use crate::run::{BenchRunner, Hunt, MetricsEndpoints, Permissions, Prepared, Site, find_capacity, run_suite};
+use crate::run::{
+    BenchRunner, Hunt, MetricsEndpoints, Permissions, Prepared, Site, find_capacity, run_suite,
+};
 use crate::ui::Style;
 
 const LEFT_BEHIND: &str = "a container is left";
@@ -18,7 +20,16 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
     let site = Site::default();
     let permissions = Permissions::default();
     match command {
-        "suite" => run_suite(series, &RunOptions::new(&parsed, site, permissions, None), 2, folder, &mut Vec::new()).await,
+        "suite" => {
+            run_suite(
+                series,
+                &RunOptions::new(&parsed, site, permissions, None),
+                2,
+                folder,
+                &mut Vec::new(),
+            )
+            .await
+        }
         "capacity" => {
             let mut search = Search {
                 plan: "p".into(),
@@ -30,7 +41,20 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
                 is_unoptimised: false,
                 runs: vec![],
             };
-            find_capacity(series, async |_| Ok(Prepared { checked: parse(), existing: None, permissions }), None, folder, &mut search).await
+            find_capacity(
+                series,
+                async |_| {
+                    Ok(Prepared {
+                        checked: parse(),
+                        existing: None,
+                        permissions,
+                    })
+                },
+                None,
+                folder,
+                &mut search,
+            )
+            .await
         }
         "bench" => {
             let mut bench = Bench {
@@ -47,9 +71,17 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
                 runs: vec![],
             };
             let metrics = &MetricsEndpoints::default();
-            BenchRunner { plan: &|_, _| Ok(parse()), save: &|_, _| Ok(()), site, permissions, metrics, folder, series }
-                .run(&mut bench)
-                .await
+            BenchRunner {
+                plan: &|_, _| Ok(parse()),
+                save: &|_, _| Ok(()),
+                site,
+                permissions,
+                metrics,
+                folder,
+                series,
+            }
+            .run(&mut bench)
+            .await
         }
         "hunt" => {
             let hunt = Hunt {
@@ -68,7 +100,17 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
         _ => {
             let variants = &vary::variants("p.toml", PLAN, &[])?;
             let manifest = &Manifest::of(&parsed.plan, &[], 2, None, variants);
-            Ok(ComparisonRunner { folder, manifest, variants, repeat_unusable: false, site, permissions, series }.execute().await?)
+            Ok(ComparisonRunner {
+                folder,
+                manifest,
+                variants,
+                repeat_unusable: false,
+                site,
+                permissions,
+                series,
+            }
+            .execute()
+            .await?)
         }
     }
 }
@@ -76,17 +118,48 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
 #[tokio::test]
 async fn if_a_run_and_the_teardown_both_fail_every_command_reports_both() {
     // A comparison tries once more on a new cluster.
-    for (command, clusters) in [("suite", 1), ("capacity", 1), ("bench", 1), ("hunt", 1), ("compare", 2)] {
+    for (command, clusters) in [
+        ("suite", 1),
+        ("capacity", 1),
+        ("bench", 1),
+        ("hunt", 1),
+        ("compare", 2),
+    ] {
         let mut cluster = FakeCluster::default();
         cluster.teardown_error = Some(LEFT_BEHIND);
         let runtime = FakeRuntime(Arc::new(cluster), &|| ());
         let (screen, lines) = crate::ui::tests::recorded(Style::Quiet);
-        let series = Series { runtime: &runtime, ..Series::new(screen, &Clock::real(), Stop::without_panic_hook()) };
+        let series = Series {
+            runtime: &runtime,
+            ..Series::new(screen, &Clock::real(), Stop::without_panic_hook())
+        };
         let folder = tempfile::tempdir().unwrap();
-        let error = Box::pin(run_command(command, &series, folder.path())).await.unwrap_err();
-        assert!(error.to_string().contains("cannot create the plan's topics"), "{command}: {error}");
-        let calls = |name: &str| runtime.0.calls().iter().filter(|call| *call == name).count();
-        let reported = lines.lock().iter().filter(|line| **line == format!("error {LEFT_BEHIND}")).count();
-        assert_eq!([calls("start"), calls("teardown"), reported], [clusters; 3], "{command}");
+        let error = Box::pin(run_command(command, &series, folder.path()))
+            .await
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .contains("cannot create the plan's topics"),
+            "{command}: {error}"
+        );
+        let calls = |name: &str| {
+            runtime
+                .0
+                .calls()
+                .iter()
+                .filter(|call| *call == name)
+                .count()
+        };
+        let reported = lines
+            .lock()
+            .iter()
+            .filter(|line| **line == format!("error {LEFT_BEHIND}"))
+            .count();
+        assert_eq!(
+            [calls("start"), calls("teardown"), reported],
+            [clusters; 3],
+            "{command}"
+        );
     }
 }

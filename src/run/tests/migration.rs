@@ -36,26 +36,56 @@ fn texts() -> impl Iterator<Item = (&'static str, &'static str)> {
 /// The operation and all its parts, with nodes 1 and 2 for the targets.
 fn unfolded(operation: &Operation) -> Vec<Operation> {
     let parts = match &operation.work {
-        Work::Parts(parts) => parts(vec![BrokerId(1)]).into_iter().map(|part| part.operation).collect(),
+        Work::Parts(parts) => parts(vec![BrokerId(1)])
+            .into_iter()
+            .map(|part| part.operation)
+            .collect(),
         Work::Repeat(_, steps) => steps.iter().map(|step| step.operation.clone()).collect(),
         Work::Resolve { targets, then, .. } => {
-            vec![Operation { work: then((1..).map(BrokerId).take(targets.len()).collect()).unwrap(), ..operation.clone() }]
+            vec![Operation {
+                work: then((1..).map(BrokerId).take(targets.len()).collect()).unwrap(),
+                ..operation.clone()
+            }]
         }
         _ => Vec::new(),
     };
-    parts.iter().flat_map(unfolded).chain([operation.clone()]).collect()
+    parts
+        .iter()
+        .flat_map(unfolded)
+        .chain([operation.clone()])
+        .collect()
 }
 
 #[test]
 fn released_steps_declare_what_their_descriptions_implied() {
     // Every run with a `power-loss` step has recorded what its steps declare.
     for (name, text) in texts().filter(|(name, _)| *name != "power-loss") {
-        for operation in read(name, text).unwrap().plan.steps.iter().flat_map(|step| unfolded(&step.operation)) {
+        for operation in read(name, text)
+            .unwrap()
+            .plan
+            .steps
+            .iter()
+            .flat_map(|step| unfolded(&step.operation))
+        {
             let target = format!("{} {}", operation.target, operation.details);
             // The description of a `config` step did not say whether it names a topic.
-            let is_config = matches!(operation.subject, Subject::Topic { change: TopicChange::Config, .. });
-            let subject = if is_config { Subject::Cluster } else { operation.subject.clone() };
-            assert_eq!(migrate::step(operation.kind.name, target.trim()), (operation.effect(), subject), "{name}: {operation:?}");
+            let is_config = matches!(
+                operation.subject,
+                Subject::Topic {
+                    change: TopicChange::Config,
+                    ..
+                }
+            );
+            let subject = if is_config {
+                Subject::Cluster
+            } else {
+                operation.subject.clone()
+            };
+            assert_eq!(
+                migrate::step(operation.kind.name, target.trim()),
+                (operation.effect(), subject),
+                "{name}: {operation:?}"
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The broker properties that can be changed at runtime.
 //!
-//! The list follows `DynamicBrokerConfig` in Kafka 3.9 to 4.3, without the properties of encrypted listeners. A name that is not listed is
-//! only a warning, because the broker has the final say, except on an existing cluster.
+//! The list follows `DynamicBrokerConfig` in Kafka 3.9 to 4.3, without the properties of encrypted
+//! listeners. A name that is not listed is only a warning, because the broker has the final say,
+//! except on an existing cluster.
 
 use crate::properties;
 use crate::properties::Scope;
@@ -68,7 +69,8 @@ const DYNAMIC: &[&str] = &[
     "unclean.leader.election.enable",
 ];
 
-/// Prefixes of the properties that delete, rewrite or weaken the records of every topic. Restoring the value does not undo the damage.
+/// Prefixes of the properties that delete, rewrite or weaken the records of every topic. Restoring
+/// the value does not undo the damage.
 const IRREVERSIBLE: &[&str] = &[
     "log.cleaner.delete.retention.",
     "log.cleaner.max.compaction.lag.",
@@ -86,14 +88,21 @@ const IRREVERSIBLE: &[&str] = &[
     "unclean.leader.election.enable",
 ];
 
-/// Prefixes of the dynamic properties that can keep clients from connecting, load code, or exhaust the heap at every start of the broker.
-const BLOCKING: &[&str] = &["log.cleaner.dedupe.buffer.size", "log.cleaner.io.buffer.size", "max.connection", "metric.reporters"];
+/// Prefixes of the dynamic properties that can keep clients from connecting, load code, or exhaust
+/// the heap at every start of the broker.
+const BLOCKING: &[&str] = &[
+    "log.cleaner.dedupe.buffer.size",
+    "log.cleaner.io.buffer.size",
+    "max.connection",
+    "metric.reporters",
+];
 
 /// Why a broker property must not be changed on a cluster that others use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Risk {
     Irreversible,
-    /// The broker may not accept the request that restores it. That includes every unknown property, such as those of listeners.
+    /// The broker may not accept the request that restores it. That includes every unknown
+    /// property, such as those of listeners.
     BlocksRepair,
 }
 
@@ -109,11 +118,18 @@ pub(crate) fn risk_of(name: &str) -> Option<Risk> {
 
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
-    let of_set = properties::inline(arguments, "set", Scope::Broker).into_iter().map(|property| (property.key, property.key_span));
-    let of_unset = arguments.texts("unset").unwrap_or_default().into_iter().map(|name| (name.value.to_owned(), name.span));
+    let of_set = properties::inline(arguments, "set", Scope::Broker)
+        .into_iter()
+        .map(|property| (property.key, property.key_span));
+    let of_unset = arguments
+        .texts("unset")
+        .unwrap_or_default()
+        .into_iter()
+        .map(|name| (name.value.to_owned(), name.span));
     for (name, span) in of_set.chain(of_unset).filter(|(name, _)| is_static(name)) {
         let message = format!("`{name}` is not a known dynamic broker property");
-        let hint = "the step fails if the broker rejects the change; set static properties in `config` of [cluster]";
+        let hint = "the step fails if the broker rejects the change; set static properties in \
+                    `config` of [cluster]";
         scene.report(Problem::warning(span, message).hint(hint));
     }
 }

@@ -1,6 +1,8 @@
-//! `protocol`: a fault in the requests or responses of applications and observed groups. With `for`, it has two parts, as `link` has.
+//! `protocol`: a fault in the requests or responses of applications and observed groups. With
+//! `for`, it has two parts, as `link` has.
 //!
-//! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault never applied to a request.
+//! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault
+//! never applied to a request.
 
 mod access;
 
@@ -10,8 +12,13 @@ use crate::kafka::proxy::errors::error_apis;
 use crate::kafka::proxy::{Fault, Rule};
 use crate::kafka::wire::names;
 
-const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
-const DEAD: Kind = Kind::Choice { words: &["refuses", "silent"] };
+const NAME_IN_QUOTES: Kind = Kind::Text {
+    what: "a name in quotes",
+    pattern: "^[A-Za-z_]+$",
+};
+const DEAD: Kind = Kind::Choice {
+    words: &["refuses", "silent"],
+};
 const FAULTS: &[&str] = &[
     "error",
     "drop-ack",
@@ -36,7 +43,8 @@ const FAULTS: &[&str] = &[
 static KEYS: Table = arguments(
     "`protocol`",
     "protocol",
-    "Injects or removes a fault of requests, names or credentials for applications and groups with `observe = \"wire\"`.",
+    "Injects or removes a fault of requests, names or credentials for applications and groups \
+     with `observe = \"wire\"`.",
     &[
         key(
             "fault",
@@ -45,15 +53,66 @@ static KEYS: Table = arguments(
             "fault = \"drop-ack\"",
             "The fault. One that can have `for` replaces an earlier one.",
         ),
-        key("group", NAME, Optional, "group = \"app\"", "Affected application or group. Default: all behind the proxy."),
-        key("api", NAME_IN_QUOTES, Optional, "api = \"Produce\"", "API of `error` or `delay`."),
-        key("error", NAME_IN_QUOTES, Optional, "error = \"NOT_ENOUGH_REPLICAS\"", "Kafka error that `error` returns."),
-        key("delay", Kind::Duration, Optional, "delay = \"2s\"", "Time by which `delay` holds a response, or the time of `throttle`."),
-        key("share", Kind::Ratio, Optional, "share = 0.1", "Probability that a request is affected. Default: 1."),
-        key("for", Kind::Duration, Optional, "for = \"10s\"", "Duration of the fault. Default: until a step removes it."),
-        Key { about: "The broker whose name a DNS fault affects. Default: all.", ..BROKER },
-        key("dead", DEAD, Default("refuses"), "dead = \"silent\"", "What the old or dead address of a DNS fault does with connections."),
-        key("overlap", Kind::Duration, Optional, "overlap = \"30s\"", "How long the old password or CA stays in use. Default: not at all."),
+        key(
+            "group",
+            NAME,
+            Optional,
+            "group = \"app\"",
+            "Affected application or group. Default: all behind the proxy.",
+        ),
+        key(
+            "api",
+            NAME_IN_QUOTES,
+            Optional,
+            "api = \"Produce\"",
+            "API of `error` or `delay`.",
+        ),
+        key(
+            "error",
+            NAME_IN_QUOTES,
+            Optional,
+            "error = \"NOT_ENOUGH_REPLICAS\"",
+            "Kafka error that `error` returns.",
+        ),
+        key(
+            "delay",
+            Kind::Duration,
+            Optional,
+            "delay = \"2s\"",
+            "Time by which `delay` holds a response, or the time of `throttle`.",
+        ),
+        key(
+            "share",
+            Kind::Ratio,
+            Optional,
+            "share = 0.1",
+            "Probability that a request is affected. Default: 1.",
+        ),
+        key(
+            "for",
+            Kind::Duration,
+            Optional,
+            "for = \"10s\"",
+            "Duration of the fault. Default: until a step removes it.",
+        ),
+        Key {
+            about: "The broker whose name a DNS fault affects. Default: all.",
+            ..BROKER
+        },
+        key(
+            "dead",
+            DEAD,
+            Default("refuses"),
+            "dead = \"silent\"",
+            "What the old or dead address of a DNS fault does with connections.",
+        ),
+        key(
+            "overlap",
+            Kind::Duration,
+            Optional,
+            "overlap = \"30s\"",
+            "How long the old password or CA stays in use. Default: not at all.",
+        ),
     ],
     &[],
 );
@@ -77,11 +136,17 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let share = arguments.ratio("share");
     let duration = arguments.duration("for");
     let delay = arguments.duration("delay");
-    for (key, is_zero) in
-        [("share", share == Some(0.0)), ("for", duration == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
-    {
+    for (key, is_zero) in [
+        ("share", share == Some(0.0)),
+        ("for", duration == Some(Duration::ZERO)),
+        ("delay", delay == Some(Duration::ZERO)),
+    ] {
         if is_zero {
-            scene.error(arguments.span_of(key), format!("`{key}` must be greater than 0"), "to remove a fault, use fault = \"none\"");
+            scene.error(
+                arguments.span_of(key),
+                format!("`{key}` must be greater than 0"),
+                "to remove a fault, use fault = \"none\"",
+            );
         }
     }
     (is_known && has_keys).then_some(())?;
@@ -90,10 +155,19 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         Some(fault) => access::read((name, fault), group.clone(), arguments, scene)?,
         None => of_requests(name, group.clone(), arguments, scene)?,
     };
-    Some(if let Some(duration) = duration { once.for_a_time(duration, with_rule(group, None, "none")) } else { once })
+    Some(if let Some(duration) = duration {
+        once.for_a_time(duration, with_rule(group, None, "none"))
+    } else {
+        once
+    })
 }
 
-fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {
+fn of_requests(
+    name: &str,
+    group: Option<String>,
+    arguments: &Fields<'_>,
+    scene: &Scene<'_>,
+) -> Option<Operation> {
     let share = arguments.ratio("share");
     let delay = arguments.duration("delay");
     let (fault, what) = match name {
@@ -101,13 +175,22 @@ fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene:
             let api = api(arguments, true, scene);
             let code = error(arguments, scene);
             let (api, code) = api.zip(code)?;
-            (Some(Fault::Error { api, code }), format!("{} {}", names::api_name(api), code.name()))
+            (
+                Some(Fault::Error { api, code }),
+                format!("{} {}", names::api_name(api), code.name()),
+            )
         }
         "delay" => {
             let (api, delay) = api(arguments, false, scene).zip(delay)?;
-            (Some(Fault::Delay { api, delay }), format!("delay {} by {}", names::api_name(api), show_duration(delay)))
+            (
+                Some(Fault::Delay { api, delay }),
+                format!("delay {} by {}", names::api_name(api), show_duration(delay)),
+            )
         }
-        "throttle" => (Some(Fault::Throttle(delay?)), format!("throttle {}", show_duration(delay?))),
+        "throttle" => (
+            Some(Fault::Throttle(delay?)),
+            format!("throttle {}", show_duration(delay?)),
+        ),
         "drop-ack" => (Some(Fault::LoseResponse(Duration::ZERO)), name.to_owned()),
         "reset" => (Some(Fault::LoseRequest(Duration::ZERO)), name.to_owned()),
         "stale-metadata" => (Some(Fault::StaleMetadata), name.to_owned()),
@@ -117,30 +200,56 @@ fn of_requests(name: &str, group: Option<String>, arguments: &Fields<'_>, scene:
         _ => (None, name.to_owned()),
     };
     let api = names::api_key("Produce").filter(|_| name == "drop-ack");
-    let injection = fault.map(|fault| Rule { api, share: share.unwrap_or(1.0), ..Rule::always(fault) });
+    let injection = fault.map(|fault| Rule {
+        api,
+        share: share.unwrap_or(1.0),
+        ..Rule::always(fault)
+    });
     let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
     Some(with_rule(group, injection, &what))
 }
 
 fn with_rule(group: Option<String>, injection: Option<Rule>, what: &str) -> Operation {
-    operation(group.clone(), what, Work::Call(Call::new(perform, (group, injection)))).repairs_if(injection.is_none())
+    operation(
+        group.clone(),
+        what,
+        Work::Call(Call::new(perform, (group, injection))),
+    )
+    .repairs_if(injection.is_none())
 }
 
 fn operation(group: Option<String>, what: &str, work: Work) -> Operation {
     let target = format!("{}:", group.as_deref().unwrap_or(ALL_CLIENTS));
-    Operation::new(KIND.kind(), format!("{target} {what}"), work).about(Subject::Protocol { group }).on(target).details(what)
+    Operation::new(KIND.kind(), format!("{target} {what}"), work)
+        .about(Subject::Protocol { group })
+        .on(target)
+        .details(what)
 }
 
 fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     let problem = match group {
         Some(At { value, span }) if !scene.proxied.iter().any(|name| name == value) => {
-            let problem = Problem::error(span.clone(), format!("`{value}` is not an application or a group with `observe = \"wire\"`"));
-            if scene.proxied.is_empty() { problem } else { problem.did_you_mean(value, scene.proxied.iter().map(String::as_str)) }
+            let problem = Problem::error(
+                span.clone(),
+                format!("`{value}` is not an application or a group with `observe = \"wire\"`"),
+            );
+            if scene.proxied.is_empty() {
+                problem
+            } else {
+                problem.did_you_mean(value, scene.proxied.iter().map(String::as_str))
+            }
         }
-        None if scene.proxied.is_empty() => Problem::error(arguments.span.clone(), "`protocol` requires clients behind the proxy"),
+        None if scene.proxied.is_empty() => Problem::error(
+            arguments.span.clone(),
+            "`protocol` requires clients behind the proxy",
+        ),
         _ => return true,
     };
-    scene.report(problem.hint("give a command after `--`, add [[apps]], or set `observe = \"wire\"` in a group"));
+    scene.report(
+        problem.hint(
+            "give a command after `--`, add [[apps]], or set `observe = \"wire\"` in a group",
+        ),
+    );
     false
 }
 
@@ -158,17 +267,26 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
         _ => (&[], &["share", "for"]),
     };
     let mut is_valid = true;
-    for key in ["api", "error", "delay", "share", "for", "broker", "dead", "overlap"] {
+    for key in [
+        "api", "error", "delay", "share", "for", "broker", "dead", "overlap",
+    ] {
         if required.contains(&key) && !arguments.has(key) {
             let example = KEYS.key(key).map_or("", |key| key.example);
             scene.report(
-                Problem::error(arguments.span.clone(), format!("`{fault}` requires `{key}`"))
-                    .hint(format!("for example `{example}`"))
-                    .absent(),
+                Problem::error(
+                    arguments.span.clone(),
+                    format!("`{fault}` requires `{key}`"),
+                )
+                .hint(format!("for example `{example}`"))
+                .absent(),
             );
             is_valid = false;
         } else if arguments.has(key) && !required.contains(&key) && !optional.contains(&key) {
-            scene.error(arguments.key_span(key), format!("`{key}` does not apply to `{fault}`"), "remove this key");
+            scene.error(
+                arguments.key_span(key),
+                format!("`{key}` does not apply to `{fault}`"),
+                "remove this key",
+            );
             is_valid = false;
         }
     }
@@ -179,7 +297,8 @@ pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -
     let At { value, span } = arguments.text("api")?;
     let Some(key) = names::api_key(value) else {
         scene.report(
-            Problem::error(span, format!("unknown API `{value}`")).did_you_mean(value, names::api_names().iter().map(String::as_str)),
+            Problem::error(span, format!("unknown API `{value}`"))
+                .did_you_mean(value, names::api_names().iter().map(String::as_str)),
         );
         return None;
     };
@@ -195,21 +314,41 @@ pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCo
     let code = names::error_named(value);
     if code.is_none() {
         scene.report(
-            Problem::error(span, format!("unknown error `{value}`")).did_you_mean(value, names::error_names().iter().map(String::as_str)),
+            Problem::error(span, format!("unknown error `{value}`"))
+                .did_you_mean(value, names::error_names().iter().map(String::as_str)),
         );
     }
     code
 }
 
 async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule>)) -> Confirmed {
-    let proxies = step.injector.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
+    let proxies = step
+        .injector
+        .members
+        .proxies
+        .iter()
+        .filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
     step.request();
     let replaces = injection.is_none_or(|rule| rule.fault != Fault::NewAddresses);
-    let of_access = proxies.clone().filter_map(|(_, proxy)| replaces.then(|| proxy.restore_access())?).reduce(|sum, hits| sum + hits);
-    let former: Vec<_> =
-        proxies.map(|(_, proxy)| proxy.inject(injection)).collect::<Result<_, _>>().map_err(|error| Outcome::Failed(error.to_string()))?;
-    let detail = match (injection, former.iter().flatten().copied().reduce(|sum, hits| sum + hits)) {
-        _ if former.is_empty() => return Err(Outcome::Failed("no client is behind the proxy".to_owned())),
+    let of_access = proxies
+        .clone()
+        .filter_map(|(_, proxy)| replaces.then(|| proxy.restore_access())?)
+        .reduce(|sum, hits| sum + hits);
+    let former: Vec<_> = proxies
+        .map(|(_, proxy)| proxy.inject(injection))
+        .collect::<Result<_, _>>()
+        .map_err(|error| Outcome::Failed(error.to_string()))?;
+    let detail = match (
+        injection,
+        former
+            .iter()
+            .flatten()
+            .copied()
+            .reduce(|sum, hits| sum + hits),
+    ) {
+        _ if former.is_empty() => {
+            return Err(Outcome::Failed("no client is behind the proxy".to_owned()));
+        }
         (Some(_), _) => "the proxy reports that the fault is in force".to_owned(),
         // A client whose cache outlasts a DNS fault has passed the test.
         (None, None) => match of_access {

@@ -24,10 +24,21 @@ pub(crate) struct MemberStates {
 impl MemberStates {
     /// Steps are checked before the groups, whose topics they may create.
     pub(crate) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
-        let sized = |fields: &Fields<'_>| Some((fields.text("name")?.value.to_owned(), fields.integer("count").unwrap_or(1) as usize));
-        let is_transactional =
-            |fields: &&Fields<'_>| fields.choice("commit").map_or(fields.has("transaction"), |mode| mode == "transaction");
-        let transactional = groups.iter().filter(is_transactional).chain(producers.iter().filter(|fields| fields.has("transaction")));
+        let sized = |fields: &Fields<'_>| {
+            Some((
+                fields.text("name")?.value.to_owned(),
+                fields.integer("count").unwrap_or(1) as usize,
+            ))
+        };
+        let is_transactional = |fields: &&Fields<'_>| {
+            fields
+                .choice("commit")
+                .map_or(fields.has("transaction"), |mode| mode == "transaction")
+        };
+        let transactional = groups
+            .iter()
+            .filter(is_transactional)
+            .chain(producers.iter().filter(|fields| fields.has("transaction")));
         Self {
             groups: groups
                 .iter()
@@ -38,8 +49,17 @@ impl MemberStates {
             killed: BTreeSet::new(),
             // Any application can have transactions.
             transactional: transactional.chain(apps).filter_map(sized).collect_tree(),
-            apps: apps.iter().filter_map(sized).map(|(name, _)| name).collect_tree(),
-            listening: apps.iter().filter(|fields| fields.has("listen")).filter_map(sized).map(|(name, _)| name).collect_tree(),
+            apps: apps
+                .iter()
+                .filter_map(sized)
+                .map(|(name, _)| name)
+                .collect_tree(),
+            listening: apps
+                .iter()
+                .filter(|fields| fields.has("listen"))
+                .filter_map(sized)
+                .map(|(name, _)| name)
+                .collect_tree(),
         }
     }
 }
@@ -49,7 +69,10 @@ impl Scene<'_> {
     pub(crate) fn group(&self, name: &At<&str>) -> Option<Vec<NodeEffect>> {
         let groups = &self.members.groups;
         if !groups.contains_key(name.value) {
-            let problem = Problem::error(name.span.clone(), format!("unknown consumer group `{}`", name.value));
+            let problem = Problem::error(
+                name.span.clone(),
+                format!("unknown consumer group `{}`", name.value),
+            );
             let known = groups.keys().map(String::as_str);
             self.report(if groups.is_empty() {
                 problem.hint("add `[[consumer-groups]]` or `[[apps]]`")
@@ -63,13 +86,28 @@ impl Scene<'_> {
     /// Whether the client behind a role exists; reports a problem if not.
     pub(crate) fn has_coordinator(&self, role: &Coordinator, text: &At<&str>) -> bool {
         let (group, index) = match role {
-            Coordinator::Group(value) => return self.group(&At { value: value.as_str(), span: text.span.clone() }).is_some(),
+            Coordinator::Group(value) => {
+                return self
+                    .group(&At {
+                        value: value.as_str(),
+                        span: text.span.clone(),
+                    })
+                    .is_some();
+            }
             Coordinator::Transaction(group, index) => (group, *index as usize),
         };
-        let count = self.members.transactional.get(group).map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
+        let count = self
+            .members
+            .transactional
+            .get(group)
+            .map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
         if count <= Some(index) {
             let message = format!("`{group}/{index}` is not a transactional client");
-            self.error(text.span.clone(), message, "name a group that has `transaction`; its clients are numbered from 0");
+            self.error(
+                text.span.clone(),
+                message,
+                "name a group that has `transaction`; its clients are numbered from 0",
+            );
         }
         count > Some(index)
     }

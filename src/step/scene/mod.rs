@@ -1,6 +1,8 @@
-//! The simulated state of the cluster at a point of the plan: which nodes and topics exist, and which nodes are down.
+//! The simulated state of the cluster at a point of the plan: which nodes and topics exist, and
+//! which nodes are down.
 //!
-//! `sequence` advances it step by step. Every reference to a node, topic or partition is checked against it.
+//! `sequence` advances it step by step. Every reference to a node, topic or partition is checked
+//! against it.
 
 pub(crate) mod members;
 pub(crate) mod nodes;
@@ -78,7 +80,12 @@ pub(crate) struct TopicStates {
 }
 
 impl<'p> Scene<'p> {
-    pub(crate) fn new(problems: &'p Collector, text: &str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
+    pub(crate) fn new(
+        problems: &'p Collector,
+        text: &str,
+        layout: Option<Layout>,
+        cluster: &ClusterConfig,
+    ) -> Self {
         Self {
             problems,
             line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
@@ -87,12 +94,18 @@ impl<'p> Scene<'p> {
             kafka: cluster.kafka.clone(),
             racks: cluster.racks.clone(),
             heap_bytes: cluster.heap_bytes,
-            min_in_sync_replicas: cluster.config.get("min.insync.replicas").and_then(|value| value.trim().parse().ok()),
+            min_in_sync_replicas: cluster
+                .config
+                .get("min.insync.replicas")
+                .and_then(|value| value.trim().parse().ok()),
             security: cluster.security.clone(),
             super_users: cluster.config.get("super.users").cloned(),
             revoked: BTreeSet::new(),
             releases: Releases::new(cluster.release()),
-            topics: TopicStates { complete: true, ..TopicStates::default() },
+            topics: TopicStates {
+                complete: true,
+                ..TopicStates::default()
+            },
             nodes: NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper),
             has_pods: false,
             members: MemberStates::default(),
@@ -109,20 +122,35 @@ impl<'p> Scene<'p> {
         self.problems.push(problem);
     }
 
-    pub(super) fn error(&self, span: Range<usize>, message: impl Into<String>, hint: impl Into<String>) {
+    pub(super) fn error(
+        &self,
+        span: Range<usize>,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) {
         self.report(Problem::error(span, message).hint(hint));
     }
 
     /// Reports an error that leaves its reader without a value. Always `None`.
-    pub(super) fn reject<T>(&self, span: Range<usize>, message: impl Into<String>, hint: impl Into<String>) -> Option<T> {
+    pub(super) fn reject<T>(
+        &self,
+        span: Range<usize>,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Option<T> {
         self.error(span, message, hint);
         None
     }
 
-    /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
+    /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the
+    /// subject of the message.
     pub(crate) fn require_kraft(&self, span: Range<usize>, what: &str, hint: &str) {
         if self.nodes.uses_zookeeper {
-            self.error(span, format!("{what} requires KRaft, but the cluster uses ZooKeeper"), hint);
+            self.error(
+                span,
+                format!("{what} requires KRaft, but the cluster uses ZooKeeper"),
+                hint,
+            );
         }
     }
 
@@ -137,8 +165,16 @@ impl<'p> Scene<'p> {
         if self.nodes.has(node) {
             return Some(node);
         }
-        let problem = Problem::error(id.span.clone(), format!("node {} does not exist at this step", id.value)).hint(self.describe_nodes());
-        self.report(if node == self.nodes.next() { problem.hint("add it with an earlier `add-broker` step") } else { problem });
+        let problem = Problem::error(
+            id.span.clone(),
+            format!("node {} does not exist at this step", id.value),
+        )
+        .hint(self.describe_nodes());
+        self.report(if node == self.nodes.next() {
+            problem.hint("add it with an earlier `add-broker` step")
+        } else {
+            problem
+        });
         None
     }
 
@@ -148,7 +184,14 @@ impl<'p> Scene<'p> {
         if self.is_broker(node) {
             return Some(node);
         }
-        self.reject(id.span.clone(), format!("node {node} is a {}, not a broker", self.nodes.dedicated_role()), self.describe_nodes())
+        self.reject(
+            id.span.clone(),
+            format!(
+                "node {node} is a {}, not a broker",
+                self.nodes.dedicated_role()
+            ),
+            self.describe_nodes(),
+        )
     }
 
     /// Whether an existing node is a broker. Always true if the layout is unknown.
@@ -158,14 +201,33 @@ impl<'p> Scene<'p> {
     }
 
     pub(crate) fn describe_nodes(&self) -> String {
-        let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
+        let Some(layout) = self.layout else {
+            return format!(
+                "the cluster has brokers {}",
+                describe::join(self.nodes.brokers())
+            );
+        };
         let first = layout.first_free();
-        let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
-        let added = if added.is_empty() { String::new() } else { format!("; `add-broker` adds {}", added.join(", ")) };
-        format!("the cluster has {}{added}", layout.describe(self.nodes.uses_zookeeper))
+        let added: Vec<String> = self
+            .nodes
+            .brokers()
+            .iter()
+            .filter(|broker| **broker >= first)
+            .map(ToString::to_string)
+            .collect();
+        let added = if added.is_empty() {
+            String::new()
+        } else {
+            format!("; `add-broker` adds {}", added.join(", "))
+        };
+        format!(
+            "the cluster has {}{added}",
+            layout.describe(self.nodes.uses_zookeeper)
+        )
     }
 
-    /// Checks that a topic exists at this point, and returns its partition count; `Some(None)` if the count is unknown.
+    /// Checks that a topic exists at this point, and returns its partition count; `Some(None)` if
+    /// the count is unknown.
     pub(crate) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
         if let Some(partitions) = self.topics.existing.get(name.value) {
             return Some(*partitions);
@@ -173,29 +235,60 @@ impl<'p> Scene<'p> {
         if !self.topics.complete || self.problems.is_full() {
             return None;
         }
-        let problem = Problem::error(name.span.clone(), format!("topic `{}` does not exist at this step", name.value));
-        self.report(match (self.topics.deleted.get(name.value), self.topics.families.get(name.value)) {
-            (Some(line), _) => problem.hint(format!("the step on line {line} deleted it")),
-            (None, Some(members)) => problem.hint(format!("`count` creates {}; use one of these names", span_of_names(members))),
-            (None, None) => problem.did_you_mean(name.value, self.topics.existing.keys().map(String::as_str)),
-        });
+        let problem = Problem::error(
+            name.span.clone(),
+            format!("topic `{}` does not exist at this step", name.value),
+        );
+        self.report(
+            match (
+                self.topics.deleted.get(name.value),
+                self.topics.families.get(name.value),
+            ) {
+                (Some(line), _) => problem.hint(format!("the step on line {line} deleted it")),
+                (None, Some(members)) => problem.hint(format!(
+                    "`count` creates {}; use one of these names",
+                    span_of_names(members)
+                )),
+                (None, None) => problem
+                    .did_you_mean(name.value, self.topics.existing.keys().map(String::as_str)),
+            },
+        );
         None
     }
 
-    /// Expands a name in a producer group's `topics` to that topic, or to its whole family. Topics that a later step creates are accepted.
+    /// Expands a name in a producer group's `topics` to that topic, or to its whole family. Topics
+    /// that a later step creates are accepted.
     pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
-        if self.topics.ever.contains(name.value) || !self.topics.complete || self.problems.is_full() {
+        if self.topics.ever.contains(name.value) || !self.topics.complete || self.problems.is_full()
+        {
             return vec![name.value.to_owned()];
         }
         if let Some(members) = self.topics.families.get(name.value) {
-            let before = self.topics.expanded.replace(self.topics.expanded.get() + members.len());
+            let before = self
+                .topics
+                .expanded
+                .replace(self.topics.expanded.get() + members.len());
             if (before..before + members.len()).contains(&EXPANDED_MAX) {
-                let message = format!("the groups of a plan can list at most {EXPANDED_MAX} topics in all");
-                self.error(name.span.clone(), message, "use fewer groups with a higher `count`");
+                let message =
+                    format!("the groups of a plan can list at most {EXPANDED_MAX} topics in all");
+                self.error(
+                    name.span.clone(),
+                    message,
+                    "use fewer groups with a higher `count`",
+                );
             }
-            return if before < EXPANDED_MAX { members.clone() } else { Vec::new() };
+            return if before < EXPANDED_MAX {
+                members.clone()
+            } else {
+                Vec::new()
+            };
         }
-        let known = self.topics.ever.iter().chain(self.topics.families.keys()).map(String::as_str);
+        let known = self
+            .topics
+            .ever
+            .iter()
+            .chain(self.topics.families.keys())
+            .map(String::as_str);
         let problem = Problem::error(name.span.clone(), format!("unknown topic `{}`", name.value));
         self.report(problem.did_you_mean(name.value, known));
         Vec::new()
@@ -230,7 +323,12 @@ impl TopicStates {
         };
     }
 
-    pub(crate) fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
+    pub(crate) fn create_family(
+        &mut self,
+        name: &str,
+        members: &[String],
+        partitions: Option<u32>,
+    ) {
         for member in members {
             self.create(member, partitions);
         }

@@ -1,7 +1,9 @@
-//! The statically known state of each node at a point of the plan: up, down, paused or disconnected.
+//! The statically known state of each node at a point of the plan: up, down, paused or
+//! disconnected.
 //!
-//! A step without effect fails the run, so steps that are certain to have none are rejected here. After a step that targets a role, the
-//! state of every node that it may have hit is unknown, and an unknown state passes every check.
+//! A step without effect fails the run, so steps that are certain to have none are rejected here.
+//! After a step that targets a role, the state of every node that it may have hit is unknown, and
+//! an unknown state passes every check.
 
 use std::collections::BTreeMap;
 
@@ -26,12 +28,18 @@ struct KnownLimits {
 const HEALTHY: KnownState = KnownState {
     process: ProcessState::Up,
     link: NetworkState::Connected,
-    limits: KnownLimits { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: Some(Ceiling::Usual) },
+    limits: KnownLimits {
+        cpu_thousandths: Some(Ceiling::Usual),
+        memory_bytes: Some(Ceiling::Usual),
+    },
 };
 const UNKNOWN: KnownState = KnownState {
     process: ProcessState::Unknown,
     link: NetworkState::Unknown,
-    limits: KnownLimits { cpu_thousandths: None, memory_bytes: None },
+    limits: KnownLimits {
+        cpu_thousandths: None,
+        memory_bytes: None,
+    },
 };
 
 /// The state of a node's process, with the line of the step that caused it.
@@ -64,7 +72,8 @@ pub(crate) enum NodeChange {
 }
 
 impl NodeChange {
-    /// Whether this is a repair. A repair cannot target a role, because roles select only healthy nodes.
+    /// Whether this is a repair. A repair cannot target a role, because roles select only healthy
+    /// nodes.
     pub(crate) fn is_repair(self) -> bool {
         matches!(self, Self::Start | Self::Unpause | Self::Connect)
     }
@@ -94,16 +103,33 @@ impl NodeStates {
     }
 
     pub(crate) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
-        let states = brokers.iter().chain(&controllers).map(|node| (*node, HEALTHY)).collect_tree();
-        Self { states, brokers, controllers, uses_zookeeper: false, certain: true }
+        let states = brokers
+            .iter()
+            .chain(&controllers)
+            .map(|node| (*node, HEALTHY))
+            .collect_tree();
+        Self {
+            states,
+            brokers,
+            controllers,
+            uses_zookeeper: false,
+            certain: true,
+        }
     }
 
     pub(crate) fn with_zookeeper(self, uses_zookeeper: bool) -> Self {
-        Self { uses_zookeeper, ..self }
+        Self {
+            uses_zookeeper,
+            ..self
+        }
     }
 
     pub(crate) fn dedicated_role(&self) -> &'static str {
-        if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
+        if self.uses_zookeeper {
+            "ZooKeeper server"
+        } else {
+            "dedicated controller"
+        }
     }
 
     /// Whether the node exists at this point. Without a layout, any ID is accepted.
@@ -126,7 +152,13 @@ impl NodeStates {
 
     /// The id of the next broker that joins.
     pub(crate) fn next(&self) -> BrokerId {
-        BrokerId(self.states.keys().last().map_or(0, |last| last.0).saturating_add(1))
+        BrokerId(
+            self.states
+                .keys()
+                .last()
+                .map_or(0, |last| last.0)
+                .saturating_add(1),
+        )
     }
 
     /// The number of nodes at this point.
@@ -135,12 +167,17 @@ impl NodeStates {
     }
 
     /// Applies a step, and returns the reason if it is certain to have no effect.
-    pub(crate) fn apply(&mut self, change: NodeChange, target: &Target, line: usize) -> Option<NoEffect> {
+    pub(crate) fn apply(
+        &mut self,
+        change: NodeChange,
+        target: &Target,
+        line: usize,
+    ) -> Option<NoEffect> {
         match target {
             Target::All => self.apply_to_all(change, line),
-            _ if target.is_fixed() => {
-                self.named(target).into_iter().fold(None, |first, node| first.or(self.apply_to_node(change, node, line)))
-            }
+            _ if target.is_fixed() => self.named(target).into_iter().fold(None, |first, node| {
+                first.or(self.apply_to_node(change, node, line))
+            }),
             _ => {
                 self.forget(target, change);
                 None
@@ -157,21 +194,39 @@ impl NodeStates {
         }
     }
 
-    /// The nodes of a target. For a role, one of those that can have it: if possible, one that is no controller.
+    /// The nodes of a target. For a role, one of those that can have it: if possible, one that is
+    /// no controller.
     pub(crate) fn example_of(&self, target: &Target) -> Vec<BrokerId> {
         if target.is_fixed() {
             return self.named(target);
         }
-        let available = self.candidates(target).iter().filter(|node| self.states.get(node).is_none_or(|known| !known.is_unavailable()));
-        Vec::from_iter(available.min_by_key(|node| self.controllers.contains(node)).copied())
+        let available = self.candidates(target).iter().filter(|node| {
+            self.states
+                .get(node)
+                .is_none_or(|known| !known.is_unavailable())
+        });
+        Vec::from_iter(
+            available
+                .min_by_key(|node| self.controllers.contains(node))
+                .copied(),
+        )
     }
 
     /// The nodes that can have a role.
     fn candidates(&self, role: &Target) -> &[BrokerId] {
-        if *role == Target::Controller && !self.uses_zookeeper { &self.controllers } else { &self.brokers }
+        if *role == Target::Controller && !self.uses_zookeeper {
+            &self.controllers
+        } else {
+            &self.brokers
+        }
     }
 
-    fn apply_to_node(&mut self, change: NodeChange, node: BrokerId, line: usize) -> Option<NoEffect> {
+    fn apply_to_node(
+        &mut self,
+        change: NodeChange,
+        node: BrokerId,
+        line: usize,
+    ) -> Option<NoEffect> {
         let known = self.states.get_mut(&node)?;
         let rejection = no_effect(change, node, *known);
         *known = known.after(change, line);
@@ -182,10 +237,17 @@ impl NodeStates {
     fn apply_to_all(&mut self, change: NodeChange, line: usize) -> Option<NoEffect> {
         let mut rejection = None;
         for node in self.brokers.clone() {
-            // An earlier step by role hit only one node, so a repair of all nodes has no effect on the others.
-            let is_one_of_several =
-                self.certain && change.is_repair() && self.states.get(&node).is_some_and(|known| known.is_unknown_for(change));
-            let of_node = self.apply_to_node(change, node, line).or_else(|| is_one_of_several.then(|| some_are_healthy(change)));
+            // An earlier step by role hit only one node, so a repair of all nodes has no effect on
+            // the others.
+            let is_one_of_several = self.certain
+                && change.is_repair()
+                && self
+                    .states
+                    .get(&node)
+                    .is_some_and(|known| known.is_unknown_for(change));
+            let of_node = self
+                .apply_to_node(change, node, line)
+                .or_else(|| is_one_of_several.then(|| some_are_healthy(change)));
             rejection = rejection.or(of_node);
         }
         rejection
@@ -202,61 +264,107 @@ impl NodeStates {
     /// A role may select any candidate, so each state that the change could affect becomes unknown.
     fn forget(&mut self, role: &Target, change: NodeChange) {
         for node in &self.candidates(role).to_vec() {
-            let Some(known) = self.states.get_mut(node) else { continue };
+            let Some(known) = self.states.get_mut(node) else {
+                continue;
+            };
             match change {
-                NodeChange::TakeDown | NodeChange::Pause if known.process == ProcessState::Up => known.process = ProcessState::Unknown,
-                NodeChange::Disconnect if known.link == NetworkState::Connected => known.link = NetworkState::Unknown,
+                NodeChange::TakeDown | NodeChange::Pause if known.process == ProcessState::Up => {
+                    known.process = ProcessState::Unknown
+                }
+                NodeChange::Disconnect if known.link == NetworkState::Connected => {
+                    known.link = NetworkState::Unknown
+                }
                 NodeChange::Limit(limit) => known.limits = known.limits.after_uncertain(limit),
                 _ => {}
             }
         }
     }
 
-    /// The controllers known to be unavailable and the quorum's size, if the rest are not a majority. `also` lists nodes that a step takes
-    /// down temporarily.
+    /// The controllers known to be unavailable and the quorum's size, if the rest are not a
+    /// majority. `also` lists nodes that a step takes down temporarily.
     pub(crate) fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
-        let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_unavailable());
+        let out = |node: &BrokerId| {
+            also.contains(node)
+                || self
+                    .states
+                    .get(node)
+                    .is_some_and(|known| known.is_unavailable())
+        };
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();
-        // A single-node cluster obviously loses its quorum with the node, which needs no warning. Without controllers, they are unknown.
-        (self.states.len() > 1 && total > 0 && (total - lost.len()) * 2 <= total).then_some((lost, total))
+        // A single-node cluster obviously loses its quorum with the node, which needs no warning.
+        // Without controllers, they are unknown.
+        (self.states.len() > 1 && total > 0 && (total - lost.len()) * 2 <= total)
+            .then_some((lost, total))
     }
 }
 
 impl KnownState {
     fn after(self, change: NodeChange, line: usize) -> Self {
         match change {
-            NodeChange::TakeDown => Self { process: ProcessState::Down { line }, ..self },
-            NodeChange::Start | NodeChange::Restart | NodeChange::Unpause => Self { process: ProcessState::Up, ..self },
-            NodeChange::Pause => Self { process: ProcessState::Paused { line }, ..self },
-            NodeChange::Disconnect => Self { link: NetworkState::Disconnected { line }, ..self },
-            NodeChange::Connect => Self { link: NetworkState::Connected, ..self },
-            NodeChange::Limit(limit) => Self { limits: self.limits.after(limit), ..self },
+            NodeChange::TakeDown => Self {
+                process: ProcessState::Down { line },
+                ..self
+            },
+            NodeChange::Start | NodeChange::Restart | NodeChange::Unpause => Self {
+                process: ProcessState::Up,
+                ..self
+            },
+            NodeChange::Pause => Self {
+                process: ProcessState::Paused { line },
+                ..self
+            },
+            NodeChange::Disconnect => Self {
+                link: NetworkState::Disconnected { line },
+                ..self
+            },
+            NodeChange::Connect => Self {
+                link: NetworkState::Connected,
+                ..self
+            },
+            NodeChange::Limit(limit) => Self {
+                limits: self.limits.after(limit),
+                ..self
+            },
         }
     }
 
     /// Whether the state that this repair depends on is unknown.
     fn is_unknown_for(self, change: NodeChange) -> bool {
-        if change == NodeChange::Connect { self.link == NetworkState::Unknown } else { self.process == ProcessState::Unknown }
+        if change == NodeChange::Connect {
+            self.link == NetworkState::Unknown
+        } else {
+            self.process == ProcessState::Unknown
+        }
     }
 
     fn is_unavailable(self) -> bool {
-        matches!(self.process, ProcessState::Down { .. } | ProcessState::Paused { .. })
-            || matches!(self.link, NetworkState::Disconnected { .. })
+        matches!(
+            self.process,
+            ProcessState::Down { .. } | ProcessState::Paused { .. }
+        ) || matches!(self.link, NetworkState::Disconnected { .. })
     }
 }
 
 impl KnownLimits {
     fn after(self, limit: LimitChange) -> Self {
-        Self { cpu_thousandths: limit.cpu_thousandths.or(self.cpu_thousandths), memory_bytes: limit.memory_bytes.or(self.memory_bytes) }
+        Self {
+            cpu_thousandths: limit.cpu_thousandths.or(self.cpu_thousandths),
+            memory_bytes: limit.memory_bytes.or(self.memory_bytes),
+        }
     }
 
-    /// The limits after a change that may have hit another node. A value stays known only if it is the same either way.
+    /// The limits after a change that may have hit another node. A value stays known only if it is
+    /// the same either way.
     fn after_uncertain(self, limit: LimitChange) -> Self {
         let after = self.after(limit);
         Self {
-            cpu_thousandths: self.cpu_thousandths.filter(|known| after.cpu_thousandths == Some(*known)),
-            memory_bytes: self.memory_bytes.filter(|known| after.memory_bytes == Some(*known)),
+            cpu_thousandths: self
+                .cpu_thousandths
+                .filter(|known| after.cpu_thousandths == Some(*known)),
+            memory_bytes: self
+                .memory_bytes
+                .filter(|known| after.memory_bytes == Some(*known)),
         }
     }
 }
@@ -266,42 +374,71 @@ fn some_are_healthy(change: NodeChange) -> NoEffect {
         NodeChange::Connect => ("disconnected", "use the node ID in both steps"),
         _ => ("down", "use `restart` to stop and start a node by role"),
     };
-    NoEffect { message: format!("not every broker is {state} at this step, because a role selects only one broker"), hint: hint.to_owned() }
+    NoEffect {
+        message: format!(
+            "not every broker is {state} at this step, because a role selects only one broker"
+        ),
+        hint: hint.to_owned(),
+    }
 }
 
 fn no_effect(change: NodeChange, node: BrokerId, known: KnownState) -> Option<NoEffect> {
-    let reject =
-        |message: String, first: &str| Some(NoEffect { message, hint: format!("{first}; a step that has no effect fails the run") });
+    let reject = |message: String, first: &str| {
+        Some(NoEffect {
+            message,
+            hint: format!("{first}; a step that has no effect fails the run"),
+        })
+    };
     match (change, known.process, known.link) {
-        (NodeChange::Limit(limit), ..) if known.limits.after(limit) == known.limits => {
-            reject(format!("node {node} already has these limits: {limit}"), "set a different limit, or remove one with \"none\"")
-        }
+        (NodeChange::Limit(limit), ..) if known.limits.after(limit) == known.limits => reject(
+            format!("node {node} already has these limits: {limit}"),
+            "set a different limit, or remove one with \"none\"",
+        ),
         (NodeChange::Limit(_), ..) => None,
         (NodeChange::Disconnect, _, NetworkState::Connected | NetworkState::Unknown)
-        | (NodeChange::Connect, _, NetworkState::Disconnected { .. } | NetworkState::Unknown) => None,
-        (NodeChange::Disconnect, _, NetworkState::Disconnected { line }) => {
-            reject(format!("node {node} was already disconnected by the step on line {line}"), "connect it first")
+        | (NodeChange::Connect, _, NetworkState::Disconnected { .. } | NetworkState::Unknown) => {
+            None
         }
-        (NodeChange::Connect, _, NetworkState::Connected) => {
-            reject(format!("node {node} is not disconnected at this step"), "disconnect it first")
-        }
+        (NodeChange::Disconnect, _, NetworkState::Disconnected { line }) => reject(
+            format!("node {node} was already disconnected by the step on line {line}"),
+            "connect it first",
+        ),
+        (NodeChange::Connect, _, NetworkState::Connected) => reject(
+            format!("node {node} is not disconnected at this step"),
+            "disconnect it first",
+        ),
         (_, ProcessState::Unknown, _)
         | (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Up, _)
         | (NodeChange::Start, ProcessState::Down { .. }, _)
         | (NodeChange::Unpause, ProcessState::Paused { .. }, _) => None,
-        (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Down { line }, _) => {
-            reject(format!("node {node} is already down after the step on line {line}"), "start it first")
-        }
-        (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Paused { line }, _) => {
-            reject(format!("node {node} was paused by the step on line {line}"), "unpause it first")
-        }
-        (NodeChange::Start, ProcessState::Up, _) => reject(format!("node {node} is not down at this step"), "kill or stop it first"),
-        (NodeChange::Start, ProcessState::Paused { line }, _) => {
-            reject(format!("node {node} is not down; it was paused by the step on line {line}"), "use `unpause` instead")
-        }
-        (NodeChange::Unpause, ProcessState::Up | ProcessState::Down { .. }, _) => {
-            reject(format!("node {node} is not paused at this step"), "pause it first")
-        }
+        (
+            NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause,
+            ProcessState::Down { line },
+            _,
+        ) => reject(
+            format!("node {node} is already down after the step on line {line}"),
+            "start it first",
+        ),
+        (
+            NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause,
+            ProcessState::Paused { line },
+            _,
+        ) => reject(
+            format!("node {node} was paused by the step on line {line}"),
+            "unpause it first",
+        ),
+        (NodeChange::Start, ProcessState::Up, _) => reject(
+            format!("node {node} is not down at this step"),
+            "kill or stop it first",
+        ),
+        (NodeChange::Start, ProcessState::Paused { line }, _) => reject(
+            format!("node {node} is not down; it was paused by the step on line {line}"),
+            "use `unpause` instead",
+        ),
+        (NodeChange::Unpause, ProcessState::Up | ProcessState::Down { .. }, _) => reject(
+            format!("node {node} is not paused at this step"),
+            "pause it first",
+        ),
     }
 }
 
@@ -318,7 +455,13 @@ mod tests {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
         assert_eq!(nodes.apply(NodeChange::TakeDown, &two, 5), None);
-        assert!(nodes.apply(NodeChange::TakeDown, &two, 6).unwrap().message.contains("line 5"));
+        assert!(
+            nodes
+                .apply(NodeChange::TakeDown, &two, 6)
+                .unwrap()
+                .message
+                .contains("line 5")
+        );
         assert_eq!(nodes.apply(NodeChange::Start, &two, 7), None);
         assert!(nodes.apply(NodeChange::Start, &two, 8).is_some());
     }
@@ -327,19 +470,36 @@ mod tests {
     fn a_role_leaves_every_node_that_it_may_have_hit_unknown() {
         let mut nodes = three();
         assert_eq!(nodes.apply(NodeChange::TakeDown, &Target::Random, 5), None);
-        assert_eq!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(1)), 6), None);
-        assert!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(1)), 7).is_some(), "node 1 is surely up now");
+        assert_eq!(
+            nodes.apply(NodeChange::Start, &Target::Node(BrokerId(1)), 6),
+            None
+        );
+        assert!(
+            nodes
+                .apply(NodeChange::Start, &Target::Node(BrokerId(1)), 7)
+                .is_some(),
+            "node 1 is surely up now"
+        );
     }
 
     #[test]
     fn a_step_on_all_must_affect_every_broker() {
         let mut nodes = three();
         nodes.apply(NodeChange::TakeDown, &Target::Node(BrokerId(3)), 5);
-        assert!(nodes.apply(NodeChange::Start, &Target::All, 6).unwrap().message.contains("node 1 is not down"));
+        assert!(
+            nodes
+                .apply(NodeChange::Start, &Target::All, 6)
+                .unwrap()
+                .message
+                .contains("node 1 is not down")
+        );
         assert_eq!(nodes.apply(NodeChange::TakeDown, &Target::All, 7), None);
         assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 8), None);
         nodes.apply(NodeChange::TakeDown, &Target::Random, 9);
-        assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 10), Some(some_are_healthy(NodeChange::Start)));
+        assert_eq!(
+            nodes.apply(NodeChange::Start, &Target::All, 10),
+            Some(some_are_healthy(NodeChange::Start))
+        );
         nodes.forget_all();
         assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 11), None);
     }
@@ -348,30 +508,66 @@ mod tests {
     fn network_and_process_states_are_independent() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        assert!(nodes.apply(NodeChange::Connect, &two, 4).unwrap().message.contains("is not disconnected"));
+        assert!(
+            nodes
+                .apply(NodeChange::Connect, &two, 4)
+                .unwrap()
+                .message
+                .contains("is not disconnected")
+        );
         assert_eq!(nodes.apply(NodeChange::Disconnect, &two, 5), None);
-        assert!(nodes.apply(NodeChange::Disconnect, &two, 6).unwrap().message.contains("line 5"));
-        assert_eq!(nodes.apply(NodeChange::TakeDown, &two, 7), None, "also off the network a process can be killed");
+        assert!(
+            nodes
+                .apply(NodeChange::Disconnect, &two, 6)
+                .unwrap()
+                .message
+                .contains("line 5")
+        );
+        assert_eq!(
+            nodes.apply(NodeChange::TakeDown, &two, 7),
+            None,
+            "also off the network a process can be killed"
+        );
         assert_eq!(nodes.apply(NodeChange::Start, &two, 8), None);
         assert_eq!(nodes.apply(NodeChange::Connect, &two, 9), None);
         nodes.apply(NodeChange::Disconnect, &Target::Random, 10);
-        assert_eq!(nodes.apply(NodeChange::Connect, &Target::All, 11), Some(some_are_healthy(NodeChange::Connect)));
+        assert_eq!(
+            nodes.apply(NodeChange::Connect, &Target::All, 11),
+            Some(some_are_healthy(NodeChange::Connect))
+        );
     }
 
     #[test]
     fn a_limit_that_is_there_already_has_no_effect() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        let cpus = |ceiling| NodeChange::Limit(LimitChange { cpu_thousandths: Some(ceiling), memory_bytes: None });
+        let cpus = |ceiling| {
+            NodeChange::Limit(LimitChange {
+                cpu_thousandths: Some(ceiling),
+                memory_bytes: None,
+            })
+        };
         let half = Ceiling::AtMost(500);
         assert!(nodes.apply(cpus(Ceiling::Usual), &two, 4).is_some());
         assert_eq!(nodes.apply(cpus(half), &two, 5), None);
         assert!(nodes.apply(cpus(half), &two, 6).is_some());
-        let both = NodeChange::Limit(LimitChange { cpu_thousandths: Some(half), memory_bytes: Some(Ceiling::AtMost(1 << 29)) });
+        let both = NodeChange::Limit(LimitChange {
+            cpu_thousandths: Some(half),
+            memory_bytes: Some(Ceiling::AtMost(1 << 29)),
+        });
         assert_eq!(nodes.apply(both, &two, 7), None, "the memory is new");
         nodes.apply(cpus(Ceiling::Usual), &Target::Random, 8);
-        assert_eq!(nodes.apply(cpus(half), &two, 9), None, "it may have been node 2 that was freed");
-        assert!(nodes.apply(cpus(Ceiling::Usual), &Target::Node(BrokerId(1)), 10).is_some(), "node 1 was free all the time");
+        assert_eq!(
+            nodes.apply(cpus(half), &two, 9),
+            None,
+            "it may have been node 2 that was freed"
+        );
+        assert!(
+            nodes
+                .apply(cpus(Ceiling::Usual), &Target::Node(BrokerId(1)), 10)
+                .is_some(),
+            "node 1 was free all the time"
+        );
     }
 
     #[test]
@@ -381,8 +577,14 @@ mod tests {
         assert_eq!(nodes.join(), BrokerId(4));
         assert!(nodes.has(BrokerId(4)) && nodes.brokers().len() == 4);
         nodes.apply(NodeChange::TakeDown, &Target::All, 5);
-        assert_eq!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(4)), 6), None);
-        assert!(NodeStates::new(None).has(BrokerId(9)), "nothing is known of a broken section");
+        assert_eq!(
+            nodes.apply(NodeChange::Start, &Target::Node(BrokerId(4)), 6),
+            None
+        );
+        assert!(
+            NodeStates::new(None).has(BrokerId(9)),
+            "nothing is known of a broken section"
+        );
     }
 
     #[test]
@@ -390,12 +592,21 @@ mod tests {
         let mut nodes = three();
         nodes.apply(NodeChange::TakeDown, &Target::Node(BrokerId(3)), 5);
         assert_eq!(nodes.lost_quorum(&[]), None);
-        assert_eq!(nodes.lost_quorum(&[BrokerId(2)]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
+        assert_eq!(
+            nodes.lost_quorum(&[BrokerId(2)]),
+            Some((vec![BrokerId(2), BrokerId(3)], 3))
+        );
         nodes.apply(NodeChange::Pause, &Target::Node(BrokerId(1)), 6);
-        assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(1), BrokerId(3)], 3)));
+        assert_eq!(
+            nodes.lost_quorum(&[]),
+            Some((vec![BrokerId(1), BrokerId(3)], 3))
+        );
         nodes.apply(NodeChange::Unpause, &Target::Node(BrokerId(1)), 7);
         nodes.apply(NodeChange::Disconnect, &Target::Node(BrokerId(2)), 8);
-        assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
+        assert_eq!(
+            nodes.lost_quorum(&[]),
+            Some((vec![BrokerId(2), BrokerId(3)], 3))
+        );
         assert_eq!(NodeStates::new(None).lost_quorum(&[]), None);
     }
 }

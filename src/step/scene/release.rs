@@ -9,28 +9,46 @@ const KAFKA_OLDEST: (u32, u32) = (3, 9);
 pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
     let image = fields.text("image")?;
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._/:@-".contains(c);
-    if image.value.starts_with(|c: char| c.is_ascii_alphanumeric()) && image.value.chars().all(is_allowed) {
+    if image.value.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && image.value.chars().all(is_allowed)
+    {
         return Some(image.value);
     }
-    let problem = Problem::error(image.span, format!("`image` = {:?} is not a valid image name", image.value));
-    fields.problems.push(problem.hint("use NAME:TAG or NAME@DIGEST, such as \"example/kafka:4.3.0\""));
+    let problem = Problem::error(
+        image.span,
+        format!("`image` = {:?} is not a valid image name", image.value),
+    );
+    fields
+        .problems
+        .push(problem.hint("use NAME:TAG or NAME@DIGEST, such as \"example/kafka:4.3.0\""));
     None
 }
 
 pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
     let text = fields.text("kafka")?;
     let version = release_of(text.value);
-    let Err((wrong, hint)) = kafka_version(&version) else { return Some(version) };
-    fields.problems.push(Problem::error(text.span, wrong).hint(hint));
+    let Err((wrong, hint)) = kafka_version(&version) else {
+        return Some(version);
+    };
+    fields
+        .problems
+        .push(Problem::error(text.span, wrong).hint(hint));
     None
 }
 
-/// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.
+/// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is
+/// unchanged.
 pub(crate) fn release_of(version: &str) -> String {
-    if !version.split_once('.').is_some_and(|parts| <[&str; 2]>::from(parts).iter().all(|part| part.parse::<u32>().is_ok())) {
+    if !version.split_once('.').is_some_and(|parts| {
+        <[&str; 2]>::from(parts)
+            .iter()
+            .all(|part| part.parse::<u32>().is_ok())
+    }) {
         return version.to_owned();
     }
-    let tested = RELEASES.iter().find(|release| release.starts_with(&format!("{version}.")));
+    let tested = RELEASES
+        .iter()
+        .find(|release| release.starts_with(&format!("{version}.")));
     tested.map_or_else(|| format!("{version}.0"), |release| (*release).to_owned())
 }
 
@@ -40,6 +58,9 @@ pub(crate) fn kafka_version(text: &str) -> Result<(), (String, &'static str)> {
     match parts.as_deref() {
         Some([major, minor, _]) if (*major, *minor) >= KAFKA_OLDEST => Ok(()),
         Some([_, _, _]) => Err((format!("Kafka {text} is too old"), "use 3.9.0 or later")),
-        _ => Err((format!("`kafka` = {text:?} is not a valid version"), "use MAJOR.MINOR.PATCH, such as \"4.3.0\"")),
+        _ => Err((
+            format!("`kafka` = {text:?} is not a valid version"),
+            "use MAJOR.MINOR.PATCH, such as \"4.3.0\"",
+        )),
     }
 }

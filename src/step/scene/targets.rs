@@ -9,7 +9,11 @@ use super::Scene;
 use crate::grammar::words;
 
 /// Roles that need no partition.
-const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
+const PLAIN_ROLES: [(&str, Target); 3] = [
+    ("controller", Target::Controller),
+    ("random", Target::Random),
+    ("all", Target::All),
+];
 
 const ROLES: [&str; 8] = [
     "controller",
@@ -23,11 +27,9 @@ const ROLES: [&str; 8] = [
 ];
 
 /// The pattern of all roles, for the schema.
-pub(crate) const ROLE_PATTERN: &str =
-    r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
+pub(crate) const ROLE_PATTERN: &str = r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
 /// The pattern of a link's `from`: a role that selects one node, or `clients`.
-pub(crate) const SENDER_PATTERN: &str =
-    r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
+pub(crate) const SENDER_PATTERN: &str = r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
 
 /// A node or a role under `key`. Dedicated controllers are accepted.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
@@ -41,13 +43,21 @@ pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) 
 /// `broker = ...` or `node = ...`.
 pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     if fields.has("node") {
-        let id = At { value: fields.integer("node")?, span: fields.span_of("node") };
+        let id = At {
+            value: fields.integer("node")?,
+            span: fields.span_of("node"),
+        };
         return scene.node(&id).map(Target::Node);
     }
     id_or_role("broker", fields, scene, |id| broker(id, scene))
 }
 
-fn id_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>, by_id: impl FnOnce(&At<u64>) -> Option<Target>) -> Option<Target> {
+fn id_or_role(
+    key: &str,
+    fields: &Fields<'_>,
+    scene: &Scene<'_>,
+    by_id: impl FnOnce(&At<u64>) -> Option<Target>,
+) -> Option<Target> {
     let At { value, span } = fields.target(key)?;
     match value {
         IdOrText::Id(value) => by_id(&At { value, span }),
@@ -58,9 +68,20 @@ fn id_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>, by_id: impl FnO
 fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
     let node = scene.node(id)?;
     if !scene.is_broker(node) {
-        let message = format!("node {node} is a {}, not a broker", scene.nodes.dedicated_role());
-        let it = if scene.nodes.uses_zookeeper { "server" } else { "controller" };
-        return scene.reject(id.span.clone(), message, format!("to target the {it}, use `node = {node}`"));
+        let message = format!(
+            "node {node} is a {}, not a broker",
+            scene.nodes.dedicated_role()
+        );
+        let it = if scene.nodes.uses_zookeeper {
+            "server"
+        } else {
+            "controller"
+        };
+        return scene.reject(
+            id.span.clone(),
+            message,
+            format!("to target the {it}, use `node = {node}`"),
+        );
     }
     Some(Target::Node(node))
 }
@@ -70,16 +91,25 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
         return Some(target.clone());
     }
     if let Some(role) = Coordinator::parse(text.value) {
-        return scene.has_coordinator(&role, text).then_some(Target::Coordinator(role));
+        return scene
+            .has_coordinator(&role, text)
+            .then_some(Target::Coordinator(role));
     }
     if let Some(name) = Rack::parse(text.value) {
         return rack(name, text, scene);
     }
     match words::call(text.value) {
-        Some(("leader-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::LeaderOf),
-        Some(("follower-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::FollowerOf),
+        Some(("leader-of", topic, partition)) => {
+            existing_partition(topic, partition, text, scene).map(Target::LeaderOf)
+        }
+        Some(("follower-of", topic, partition)) => {
+            existing_partition(topic, partition, text, scene).map(Target::FollowerOf)
+        }
         _ => {
-            let problem = Problem::error(text.span.clone(), format!("\"{}\" is not a node ID or a role", text.value));
+            let problem = Problem::error(
+                text.span.clone(),
+                format!("\"{}\" is not a node ID or a role", text.value),
+            );
             scene.report(match text.value.trim().parse::<u32>() {
                 Ok(id) => problem.hint(format!("write the node ID without quotes: `{id}`")),
                 Err(_) => problem.did_you_mean(text.value, ROLES),
@@ -92,39 +122,93 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
 fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     let span = source.span.clone();
     if scene.racks.is_empty() {
-        return scene.reject(span, "the cluster has no racks", "add `racks = [\"a\", \"b\", \"c\"]` to [cluster]");
+        return scene.reject(
+            span,
+            "the cluster has no racks",
+            "add `racks = [\"a\", \"b\", \"c\"]` to [cluster]",
+        );
     }
-    let rack = Rack { name: name.to_owned(), all: scene.racks.clone() };
+    let rack = Rack {
+        name: name.to_owned(),
+        all: scene.racks.clone(),
+    };
     if !rack.all.contains(&rack.name) {
-        scene.report(Problem::error(span, format!("unknown rack `{name}`")).did_you_mean(name, rack.all.iter().map(String::as_str)));
+        scene.report(
+            Problem::error(span, format!("unknown rack `{name}`"))
+                .did_you_mean(name, rack.all.iter().map(String::as_str)),
+        );
         return None;
     }
     if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
-        return scene.reject(span, format!("rack `{name}` has no broker at this step"), "racks are assigned in turn; add more brokers");
+        return scene.reject(
+            span,
+            format!("rack `{name}` has no broker at this step"),
+            "racks are assigned in turn; add more brokers",
+        );
     }
     Some(Target::Rack(rack))
 }
 
-pub(crate) fn existing_partition(topic: &str, partition: u32, source: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
-    let name = At { value: topic, span: source.span.clone() };
-    let partition = existing(&At { value: partition.into(), span: source.span.clone() }, &name, scene.topic(&name)?, scene)?;
-    Some(TopicPartition { topic: topic.into(), partition })
+pub(crate) fn existing_partition(
+    topic: &str,
+    partition: u32,
+    source: &At<&str>,
+    scene: &Scene<'_>,
+) -> Option<TopicPartition> {
+    let name = At {
+        value: topic,
+        span: source.span.clone(),
+    };
+    let partition = existing(
+        &At {
+            value: partition.into(),
+            span: source.span.clone(),
+        },
+        &name,
+        scene.topic(&name)?,
+        scene,
+    )?;
+    Some(TopicPartition {
+        topic: topic.into(),
+        partition,
+    })
 }
 
 /// `topic` and `partition`; `None` for the partition means all.
-pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicName, Option<PartitionIndex>)> {
+pub(crate) fn partitions(
+    arguments: &Fields<'_>,
+    scene: &Scene<'_>,
+) -> Option<(TopicName, Option<PartitionIndex>)> {
     let partition = arguments.partition_or_all("partition");
     let topic = arguments.text("topic")?;
     let count = scene.topic(&topic)?;
-    let partition = if let Some(partition) = partition? { Some(existing(&partition, &topic, count, scene)?) } else { None };
+    let partition = if let Some(partition) = partition? {
+        Some(existing(&partition, &topic, count, scene)?)
+    } else {
+        None
+    };
     Some((topic.value.into(), partition))
 }
 
 /// Checks that the topic has this partition.
-pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
-    if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
-        let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);
-        return scene.reject(partition.span.clone(), message, format!("it has partitions 0 to {}", partitions.saturating_sub(1)));
+pub(crate) fn existing(
+    partition: &At<u64>,
+    topic: &At<&str>,
+    partitions: Option<u32>,
+    scene: &Scene<'_>,
+) -> Option<PartitionIndex> {
+    if let Some(partitions) =
+        partitions.filter(|partitions| partition.value >= u64::from(*partitions))
+    {
+        let message = format!(
+            "topic `{}` has no partition {} at this step",
+            topic.value, partition.value
+        );
+        return scene.reject(
+            partition.span.clone(),
+            message,
+            format!("it has partitions 0 to {}", partitions.saturating_sub(1)),
+        );
     }
     i32::try_from(partition.value).ok().map(PartitionIndex)
 }

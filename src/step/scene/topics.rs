@@ -29,19 +29,28 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
     let mut copied_bytes = 0;
     for fields in sections {
         let spec = shape(fields, Severity::Error, scene);
-        let Some(name) = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems)) else {
+        let Some(name) = fields
+            .text("name")
+            .and_then(|name| words::name(&name, "name", scene.problems))
+        else {
             scene.topics.complete = false;
             continue;
         };
         let members = members(name, fields);
         if let Some(taken) = members.iter().find(|member| scene.topics.contains(member)) {
             let message = format!("topic `{taken}` already exists");
-            scene.report(Problem::error(fields.span_of("name"), message).label("duplicate name").hint("give each topic a unique name"));
+            scene.report(
+                Problem::error(fields.span_of("name"), message)
+                    .label("duplicate name")
+                    .hint("give each topic a unique name"),
+            );
             continue;
         }
         let partitions = spec.as_ref().map(|spec| spec.partitions);
         for member in &members {
-            scene.topics.set_replicas(member, spec.as_ref().map(|spec| spec.replication.count()));
+            scene
+                .topics
+                .set_replicas(member, spec.as_ref().map(|spec| spec.replication.count()));
         }
         if fields.has("count") {
             scene.topics.create_family(name, &members, partitions);
@@ -52,7 +61,10 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
         let exceeded = if specs.len() + members.len() > TOPICS_MAX {
             Some(format!("a plan can create at most {TOPICS_MAX} topics"))
         } else if copied_bytes > COPIES_BYTES_MAX {
-            Some(format!("the assignments and properties of all topics can take at most {} MiB", COPIES_BYTES_MAX >> 20))
+            Some(format!(
+                "the assignments and properties of all topics can take at most {} MiB",
+                COPIES_BYTES_MAX >> 20
+            ))
         } else {
             None
         };
@@ -67,16 +79,29 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
             replication: Replication::Factor(0),
             config: BTreeMap::new(),
         });
-        specs.extend(members.iter().map(|member| TopicSpec { name: TopicName::from(member.as_str()), ..spec.clone() }));
+        specs.extend(members.iter().map(|member| TopicSpec {
+            name: TopicName::from(member.as_str()),
+            ..spec.clone()
+        }));
     }
     specs
 }
 
 fn size_in_memory(spec: &TopicSpec) -> usize {
     const ENTRY_BYTES: usize = 64;
-    let properties: usize = spec.config.iter().map(|(key, value)| ENTRY_BYTES + key.len() + value.len()).sum();
+    let properties: usize = spec
+        .config
+        .iter()
+        .map(|(key, value)| ENTRY_BYTES + key.len() + value.len())
+        .sum();
     match &spec.replication {
-        Replication::Assignment(rows) => properties + rows.iter().map(|row| ENTRY_BYTES + size_of_val(row.as_slice())).sum::<usize>(),
+        Replication::Assignment(rows) => {
+            properties
+                + rows
+                    .iter()
+                    .map(|row| ENTRY_BYTES + size_of_val(row.as_slice()))
+                    .sum::<usize>()
+        }
         Replication::Factor(_) => properties,
     }
 }
@@ -88,20 +113,46 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
     }
 }
 
-/// Reads a topic's settings other than its name; `None` if they are invalid. A value that Kafka rejects is reported with `severity`.
-pub(crate) fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Option<TopicSpec> {
+/// Reads a topic's settings other than its name; `None` if they are invalid. A value that Kafka
+/// rejects is reported with `severity`.
+pub(crate) fn shape(
+    fields: &Fields<'_>,
+    severity: Severity,
+    scene: &Scene<'_>,
+) -> Option<TopicSpec> {
     let config = config(fields, "config", severity, scene);
-    let placed = if fields.has("assignment") { assignment(fields, scene) } else { factor(fields, scene) };
+    let placed = if fields.has("assignment") {
+        assignment(fields, scene)
+    } else {
+        factor(fields, scene)
+    };
     let partitions = partitions(fields, placed.as_ref(), scene);
     if let Some(replication) = &placed {
         check_min_in_sync(fields, &config, replication, scene);
     }
-    Some(TopicSpec { name: TopicName::from(""), partitions: partitions?, replication: placed?, config: properties::values(&config) })
+    Some(TopicSpec {
+        name: TopicName::from(""),
+        partitions: partitions?,
+        replication: placed?,
+        config: properties::values(&config),
+    })
 }
 
-/// The topic properties under a key. A step only warns of a value that Kafka rejects: the run then records the failed step.
-pub(crate) fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: &Scene<'_>) -> Vec<Property> {
-    properties::validated(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
+/// The topic properties under a key. A step only warns of a value that Kafka rejects: the run then
+/// records the failed step.
+pub(crate) fn config(
+    fields: &Fields<'_>,
+    key: &str,
+    severity: Severity,
+    scene: &Scene<'_>,
+) -> Vec<Property> {
+    properties::validated(
+        fields,
+        properties::inline(fields, key, Scope::Topic),
+        Scope::Topic,
+        &scene.kafka,
+        severity,
+    )
 }
 
 /// Reads the settings that `recreate-topic` changes; `None` if they are invalid.
@@ -115,21 +166,34 @@ pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape>
         None
     };
     let partitions = match (&replication, fields.has("partitions")) {
-        (Some(Replication::Assignment(_)), _) | (_, true) => Some(partitions(fields, replication.as_ref(), scene)?),
+        (Some(Replication::Assignment(_)), _) | (_, true) => {
+            Some(partitions(fields, replication.as_ref(), scene)?)
+        }
         _ => None,
     };
     if let Some(replication) = &replication {
         check_min_in_sync(fields, &config, replication, scene);
     }
-    Some(Reshape { partitions, replication, config: fields.has("config").then(|| properties::values(&config)) })
+    Some(Reshape {
+        partitions,
+        replication,
+        config: fields.has("config").then(|| properties::values(&config)),
+    })
 }
 
 fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let factor = u16::try_from(fields.integer("replication")?).ok()?;
     let brokers = scene.nodes.brokers().len();
     if brokers > 0 && usize::from(factor) > brokers {
-        let message = format!("replication factor {factor} is too high for {}", counted(brokers, "broker"));
-        return scene.reject(fields.span_of("replication"), message, scene.describe_nodes());
+        let message = format!(
+            "replication factor {factor} is too high for {}",
+            counted(brokers, "broker")
+        );
+        return scene.reject(
+            fields.span_of("replication"),
+            message,
+            scene.describe_nodes(),
+        );
     }
     Some(Replication::Factor(factor))
 }
@@ -139,13 +203,18 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let mut partitions: Vec<Vec<BrokerId>> = Vec::new();
     let mut is_valid = !rows.is_empty();
     if rows.is_empty() {
-        scene.error(fields.span_of("assignment"), "`assignment` must not be empty", "for example `assignment = [[1, 2], [2, 1]]`");
+        scene.error(
+            fields.span_of("assignment"),
+            "`assignment` must not be empty",
+            "for example `assignment = [[1, 2], [2, 1]]`",
+        );
     }
     let first = rows.first().map_or(0, |first| first.value.len());
     for row in &rows {
         if row.value.len() != first && !row.value.is_empty() {
             let message = format!(
-                "all partitions must have the same number of replicas: the first has {first}, but this one has {}",
+                "all partitions must have the same number of replicas: the first has {first}, but \
+                 this one has {}",
                 row.value.len()
             );
             scene.error(row.span.clone(), message, ROWS);
@@ -164,19 +233,32 @@ pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect_tree();
     if row.value.is_empty() {
-        return scene.reject(row.span.clone(), "a partition requires at least one replica", ROWS);
+        return scene.reject(
+            row.span.clone(),
+            "a partition requires at least one replica",
+            ROWS,
+        );
     }
     if distinct.len() < row.value.len() {
-        return scene.reject(row.span.clone(), "a partition cannot have two replicas on the same broker", ROWS);
+        return scene.reject(
+            row.span.clone(),
+            "a partition cannot have two replicas on the same broker",
+            ROWS,
+        );
     }
     (brokers.len() == row.value.len()).then_some(brokers)
 }
 
 fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'_>) -> Option<u32> {
-    let given = fields.integer("partitions").and_then(|partitions| u32::try_from(partitions).ok());
+    let given = fields
+        .integer("partitions")
+        .and_then(|partitions| u32::try_from(partitions).ok());
     let Some(Replication::Assignment(rows)) = placed else {
         if !fields.has("partitions") && !fields.has("assignment") {
-            let problem = Problem::error(fields.span.clone(), "a topic requires `partitions` or `assignment`");
+            let problem = Problem::error(
+                fields.span.clone(),
+                "a topic requires `partitions` or `assignment`",
+            );
             scene.report(problem.hint("for example `partitions = 6`").absent());
         }
         return given;
@@ -184,29 +266,61 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
     let assigned = u32::try_from(rows.len()).ok()?;
     if let Some(given) = given.filter(|given| *given != assigned) {
         let message = format!("`partitions` = {given}, but `assignment` has {assigned}");
-        scene.error(fields.span_of("partitions"), message, "remove `partitions`; `assignment` determines the partition count");
+        scene.error(
+            fields.span_of("partitions"),
+            message,
+            "remove `partitions`; `assignment` determines the partition count",
+        );
     }
     Some(assigned)
 }
 
-/// Kafka caps `min.insync.replicas` at the replication factor, so a higher value promises more durability than the topic has.
-fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Replication, scene: &Scene<'_>) {
+/// Kafka caps `min.insync.replicas` at the replication factor, so a higher value promises more
+/// durability than the topic has.
+fn check_min_in_sync(
+    fields: &Fields<'_>,
+    config: &[Property],
+    replication: &Replication,
+    scene: &Scene<'_>,
+) {
     let replicas = replication.count();
-    let own = config.iter().find(|property| property.key == "min.insync.replicas").cloned();
+    let own = config
+        .iter()
+        .find(|property| property.key == "min.insync.replicas")
+        .cloned();
     let (min_isr, span) = match own {
         Some(property) => match property.value.trim().parse::<u64>() {
             Ok(min_isr) if min_isr > 0 => (Some(min_isr), property.value_span),
             _ => {
                 let message = "`min.insync.replicas` must be an integer of at least 1";
-                scene.error(property.value_span, message, "for example `\"min.insync.replicas\" = 2`");
+                scene.error(
+                    property.value_span,
+                    message,
+                    "for example `\"min.insync.replicas\" = 2`",
+                );
                 return;
             }
         },
-        None => (scene.min_in_sync_replicas, fields.span_of(if fields.has("assignment") { "assignment" } else { "replication" })),
+        None => (
+            scene.min_in_sync_replicas,
+            fields.span_of(if fields.has("assignment") {
+                "assignment"
+            } else {
+                "replication"
+            }),
+        ),
     };
-    if let Some(min_isr) = min_isr.filter(|min_isr| usize::try_from(*min_isr).is_ok_and(|min_isr| min_isr > replicas)) {
-        let message = format!("`min.insync.replicas` = {min_isr}, but a partition has only {}", counted(replicas, "replica"));
-        let problem = Problem::warning(span, format!("{message}, so Kafka requires only {replicas}"));
+    if let Some(min_isr) =
+        min_isr.filter(|min_isr| usize::try_from(*min_isr).is_ok_and(|min_isr| min_isr > replicas))
+    {
+        let message = format!(
+            "`min.insync.replicas` = {min_isr}, but a partition has only {}",
+            counted(replicas, "replica")
+        );
+        let problem = Problem::warning(
+            span,
+            format!("{message}, so Kafka requires only {replicas}"),
+        );
         scene.report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
     }
 }

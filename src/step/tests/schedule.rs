@@ -9,7 +9,9 @@ use crate::fault::target::TargetError;
 use crate::fault::{NumberedStep, ResolvedNode};
 use crate::ids::{BrokerId, StepNumber};
 use crate::model::{ClientFault, Condition, Down, LinkAct, Target};
-use crate::step::{add_broker, add_partitions, link, pause, process, repeat, restart, rolling, wait};
+use crate::step::{
+    add_broker, add_partitions, link, pause, process, repeat, restart, rolling, wait,
+};
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
@@ -18,7 +20,11 @@ fn s(seconds: u64) -> Duration {
 }
 
 fn step(at: u64, operation: Operation) -> Timed {
-    Timed { at: s(at), operation, line: 1 }
+    Timed {
+        at: s(at),
+        operation,
+        line: 1,
+    }
 }
 
 fn kill(node: i32) -> Operation {
@@ -58,7 +64,12 @@ impl Driver {
     fn new(steps: &[Timed]) -> Self {
         let clock = Clock::manual();
         let zero = clock.now();
-        Self { schedule: Schedule::new(steps, BROKERS.to_vec(), vec![BrokerId(5)], zero), clock, zero, log: vec![] }
+        Self {
+            schedule: Schedule::new(steps, BROKERS.to_vec(), vec![BrokerId(5)], zero),
+            clock,
+            zero,
+            log: vec![],
+        }
     }
 
     /// Executes all instructions that are due. The controller is node 2, and node 9 does not exist.
@@ -74,14 +85,27 @@ impl Driver {
                         Target::Controller => Ok(vec![BrokerId(2)]),
                         _ => Ok(BROKERS.to_vec()),
                     };
-                    let node = |id| ResolvedNode { id, was_controller: None, led: None };
-                    self.schedule.resolved(ids.map(|ids| ids.into_iter().map(node).collect()));
+                    let node = |id| ResolvedNode {
+                        id,
+                        was_controller: None,
+                        led: None,
+                    };
+                    self.schedule
+                        .resolved(ids.map(|ids| ids.into_iter().map(node).collect()));
                 }
-                Instruction::Begin { step, .. } => self.log.push(format!("{at}s begin {}", line_of(&step))),
-                Instruction::Unresolved { step, error } => self.log.push(format!("{at}s {}: {error}", line_of(&step))),
+                Instruction::Begin { step, .. } => {
+                    self.log.push(format!("{at}s begin {}", line_of(&step)))
+                }
+                Instruction::Unresolved { step, error } => {
+                    self.log.push(format!("{at}s {}: {error}", line_of(&step)))
+                }
                 Instruction::Fire(step, ..) => self.log.push(format!("{at}s {}", line_of(&step))),
-                Instruction::GroupAcknowledged(group) => self.log.push(format!("{at}s acknowledged {group}")),
-                Instruction::GroupFinished(group, outcome) => self.log.push(format!("{at}s {} {group}", outcome.name())),
+                Instruction::GroupAcknowledged(group) => {
+                    self.log.push(format!("{at}s acknowledged {group}"))
+                }
+                Instruction::GroupFinished(group, outcome) => {
+                    self.log.push(format!("{at}s {} {group}", outcome.name()))
+                }
                 Instruction::Until(moment) => return Next::Until(moment),
                 Instruction::Idle => return Next::Idle,
                 Instruction::Done => return Next::Done,
@@ -95,7 +119,8 @@ impl Driver {
     }
 
     fn acknowledge(&mut self, step: u32) -> Next {
-        self.schedule.acknowledged(StepNumber(step), self.clock.now());
+        self.schedule
+            .acknowledged(StepNumber(step), self.clock.now());
         self.drain()
     }
 
@@ -105,7 +130,8 @@ impl Driver {
     }
 
     fn complete(&mut self, step: u32) -> Next {
-        self.schedule.acknowledged(StepNumber(step), self.clock.now());
+        self.schedule
+            .acknowledged(StepNumber(step), self.clock.now());
         self.finish(step, true)
     }
 
@@ -119,7 +145,12 @@ impl Driver {
 }
 
 fn line_of(step: &NumberedStep) -> String {
-    let mut line = format!("{} {} {}", step.number, step.operation.kind.name, step.operation.target).trim_end().to_owned();
+    let mut line = format!(
+        "{} {} {}",
+        step.number, step.operation.kind.name, step.operation.target
+    )
+    .trim_end()
+    .to_owned();
     if let Some(parent) = step.scope.parent {
         line += &format!(" in {parent}");
     }
@@ -144,11 +175,19 @@ fn a_step_fires_when_it_is_due() {
 fn a_step_waits_for_the_action_before_it_but_not_for_its_observation() {
     let mut driver = Driver::new(&[step(0, start(1)), step(2, kill(2))]);
     driver.drain();
-    assert_eq!(driver.sleep(5), Next::Idle, "due, but the start has not returned");
+    assert_eq!(
+        driver.sleep(5),
+        Next::Idle,
+        "due, but the start has not returned"
+    );
     assert_eq!(driver.take_log(), ["0s 1 start 1"]);
     assert_eq!(driver.acknowledge(1), Next::Idle);
     assert_eq!(driver.take_log(), ["5s 2 kill 2"], "acknowledged is enough");
-    assert_eq!(driver.complete(2), Next::Idle, "not done before the first step is seen");
+    assert_eq!(
+        driver.complete(2),
+        Next::Idle,
+        "not done before the first step is seen"
+    );
     assert_eq!(driver.finish(1, true), Next::Done);
 }
 
@@ -158,20 +197,35 @@ fn a_restart_brings_up_the_node_that_went_down() {
     let mut driver = Driver::new(&[step(0, restart)]);
     driver.drain();
     driver.acknowledge(2);
-    assert_eq!(driver.sleep(10), Next::Idle, "a node that is still going down cannot be started");
+    assert_eq!(
+        driver.sleep(10),
+        Next::Idle,
+        "a node that is still going down cannot be started"
+    );
     assert_eq!(driver.finish(2, true), Next::Idle);
     assert_eq!(driver.complete(3), Next::Done);
     assert_eq!(
         driver.take_log(),
-        ["0s begin 1 restart controller", "0s 2 kill 2 in 1", "10s 3 start 2 in 1", "10s acknowledged 1", "10s done 1"]
+        [
+            "0s begin 1 restart controller",
+            "0s 2 kill 2 in 1",
+            "10s 3 start 2 in 1",
+            "10s acknowledged 1",
+            "10s done 1"
+        ]
     );
 }
 
 #[test]
 fn node_roles_are_resolved_only_for_faults() {
-    for (operation, is_injection) in [(kill(1), true), (pause::pause(&Target::All), true), (start(1), false)] {
+    for (operation, is_injection) in [
+        (kill(1), true),
+        (pause::pause(&Target::All), true),
+        (start(1), false),
+    ] {
         let zero = Moment(0);
-        let next = Schedule::new(&[step(0, operation)], BROKERS.to_vec(), vec![], zero).next(zero, &|_| false);
+        let next = Schedule::new(&[step(0, operation)], BROKERS.to_vec(), vec![], zero)
+            .next(zero, &|_| false);
         assert!(matches!(next, Instruction::Resolve { is_fault, .. } if is_fault == is_injection));
     }
 }
@@ -186,7 +240,10 @@ fn downtime_counts_from_the_acknowledgement() {
 
 #[test]
 fn a_rolling_restart_goes_node_by_node() {
-    let mut driver = Driver::new(&[step(0, rolling(&[], Some(&Condition::IsrFull))), step(1, kill(1))]);
+    let mut driver = Driver::new(&[
+        step(0, rolling(&[], Some(&Condition::IsrFull))),
+        step(1, kill(1)),
+    ]);
     driver.drain();
     for number in [2, 5, 8] {
         driver.complete(number);
@@ -223,7 +280,10 @@ fn a_rolling_without_a_condition_goes_on_when_the_start_returns() {
     driver.complete(2);
     driver.sleep(4);
     driver.acknowledge(3);
-    assert_eq!(driver.take_log().last().unwrap(), "4s 4 kill 1 in 1 round 2");
+    assert_eq!(
+        driver.take_log().last().unwrap(),
+        "4s 4 kill 1 in 1 round 2"
+    );
 }
 
 #[test]
@@ -257,7 +317,12 @@ fn a_repeat_counts_its_steps_from_each_round() {
 #[test]
 fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
     let duration = Some(s(12));
-    let link = link::nodes::operation(&Target::Node(BrokerId(1)), &Target::Controller, LinkAct::Cut, duration);
+    let link = link::nodes::operation(
+        &Target::Node(BrokerId(1)),
+        &Target::Controller,
+        LinkAct::Cut,
+        duration,
+    );
     let mut driver = Driver::new(&[step(0, link), step(1, kill(3))]);
     driver.drain();
     assert_eq!(driver.complete(2), driver.until(12));
@@ -303,27 +368,64 @@ fn groups_nest() {
 
 #[test]
 fn a_fault_on_all_nodes_is_a_group_that_fires_at_once() {
-    let mut driver = Driver::new(&[step(0, process::take_down(&Target::All, Down::Kill)), step(0, wait())]);
+    let mut driver = Driver::new(&[
+        step(0, process::take_down(&Target::All, Down::Kill)),
+        step(0, wait()),
+    ]);
     assert_eq!(driver.drain(), Next::Idle);
-    assert_eq!(driver.take_log(), ["0s begin 1 kill all", "0s 2 kill 1 in 1", "0s 3 kill 2 in 1", "0s 4 kill 3 in 1"]);
+    assert_eq!(
+        driver.take_log(),
+        [
+            "0s begin 1 kill all",
+            "0s 2 kill 1 in 1",
+            "0s 3 kill 2 in 1",
+            "0s 4 kill 3 in 1"
+        ]
+    );
     driver.complete(3);
     driver.complete(4);
-    assert_eq!(driver.take_log(), Vec::<String>::new(), "the wait needs all three acknowledged");
+    assert_eq!(
+        driver.take_log(),
+        Vec::<String>::new(),
+        "the wait needs all three acknowledged"
+    );
     driver.complete(2);
     assert_eq!(driver.complete(5), Next::Done);
-    assert_eq!(driver.take_log(), ["0s acknowledged 1", "0s done 1", "0s 5 wait"]);
+    assert_eq!(
+        driver.take_log(),
+        ["0s acknowledged 1", "0s done 1", "0s 5 wait"]
+    );
 }
 
 #[test]
 fn after_a_failure_nothing_more_fires_and_open_groups_fail() {
-    let mut driver = Driver::new(&[step(0, start(3)), step(0, rolling(&[1, 2], None)), step(1, kill(3))]);
+    let mut driver = Driver::new(&[
+        step(0, start(3)),
+        step(0, rolling(&[1, 2], None)),
+        step(1, kill(3)),
+    ]);
     driver.drain();
     driver.acknowledge(1);
-    assert_eq!(driver.take_log(), ["0s 1 start 3", "0s begin 2 rolling 1, 2", "0s 3 kill 1 in 2 round 1"]);
-    assert_eq!(driver.finish(3, false), Next::Idle, "the first step is still being observed");
+    assert_eq!(
+        driver.take_log(),
+        [
+            "0s 1 start 3",
+            "0s begin 2 rolling 1, 2",
+            "0s 3 kill 1 in 2 round 1"
+        ]
+    );
+    assert_eq!(
+        driver.finish(3, false),
+        Next::Idle,
+        "the first step is still being observed"
+    );
     assert_eq!(driver.take_log(), ["0s acknowledged 2", "0s failed 2"]);
     assert_eq!(driver.finish(1, true), Next::Done);
-    assert_eq!(driver.schedule.dropped(), 4, "start 1, kill 2, start 2, kill 3");
+    assert_eq!(
+        driver.schedule.dropped(),
+        4,
+        "start 1, kill 2, start 2, kill 3"
+    );
 }
 
 #[test]
@@ -336,7 +438,11 @@ fn an_unresolved_target_fails_as_a_numbered_step() {
 
 #[test]
 fn a_broker_that_joins_is_rolled_with_the_others_and_none_joins_twice() {
-    let mut driver = Driver::new(&[step(0, add_broker::operation()), step(1, rolling(&[], None)), step(2, add_broker::operation())]);
+    let mut driver = Driver::new(&[
+        step(0, add_broker::operation()),
+        step(1, rolling(&[], None)),
+        step(2, add_broker::operation()),
+    ]);
     driver.drain();
     driver.sleep(1);
     driver.complete(1);
@@ -346,8 +452,14 @@ fn a_broker_that_joins_is_rolled_with_the_others_and_none_joins_twice() {
         driver.complete(number + 1);
     }
     let log = driver.take_log();
-    assert_eq!((log[0].as_str(), log[8].as_str()), ("0s 1 add-broker 5", "13s 9 kill 5 in 2 round 4"));
-    assert_eq!(log.last().unwrap(), "17s 11 add-broker: no spare broker is left to add to the cluster");
+    assert_eq!(
+        (log[0].as_str(), log[8].as_str()),
+        ("0s 1 add-broker 5", "13s 9 kill 5 in 2 round 4")
+    );
+    assert_eq!(
+        log.last().unwrap(),
+        "17s 11 add-broker: no spare broker is left to add to the cluster"
+    );
 }
 
 #[test]
@@ -361,24 +473,61 @@ fn a_late_failure_of_an_observation_stops_what_comes_later() {
 #[test]
 fn step_descriptions_use_the_terms_of_the_plan() {
     let operations = [
-        (process::take_down(&Target::Random, Down::Stop { grace: s(30) }), "stop (grace 30s)", "random", "stop"),
-        (rolling(&[], None), "rolling (kill, down 4s)", "all", "rolling"),
         (
-            link::clients::operation(&Target::Random, Some("a".into()), ClientFault::HalfOpen, None),
+            process::take_down(&Target::Random, Down::Stop { grace: s(30) }),
+            "stop (grace 30s)",
+            "random",
+            "stop",
+        ),
+        (
+            rolling(&[], None),
+            "rolling (kill, down 4s)",
+            "all",
+            "rolling",
+        ),
+        (
+            link::clients::operation(
+                &Target::Random,
+                Some("a".into()),
+                ClientFault::HalfOpen,
+                None,
+            ),
             "link half-open",
             "clients of a -> random",
             "link",
         ),
         (
-            link::nodes::operation(&Target::Node(BrokerId(2)), &Target::All, LinkAct::Cut, Some(s(12))),
+            link::nodes::operation(
+                &Target::Node(BrokerId(2)),
+                &Target::All,
+                LinkAct::Cut,
+                Some(s(12)),
+            ),
             "link black-hole (for 12s)",
             "2 -> all",
             "link",
         ),
-        (add_partitions::operation(&"orders".into(), 6), "add-partitions (to 6)", "orders", "add-partitions"),
-        (wait::operation(&Condition::Elapsed(Duration::from_millis(1500)), s(2)), "wait 1500ms", "", "wait"),
+        (
+            add_partitions::operation(&"orders".into(), 6),
+            "add-partitions (to 6)",
+            "orders",
+            "add-partitions",
+        ),
+        (
+            wait::operation(&Condition::Elapsed(Duration::from_millis(1500)), s(2)),
+            "wait 1500ms",
+            "",
+            "wait",
+        ),
     ];
     for (operation, text, target, name) in operations {
-        assert_eq!((operation.action().as_str(), operation.target.as_str(), operation.kind.name), (text, target, name));
+        assert_eq!(
+            (
+                operation.action().as_str(),
+                operation.target.as_str(),
+                operation.kind.name
+            ),
+            (text, target, name)
+        );
     }
 }

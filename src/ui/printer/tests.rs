@@ -28,11 +28,18 @@ pub(in crate::ui) fn read(printer: &Printer, reader: &mut PipeReader) -> String 
         text.extend_from_slice(&buffer[..count]);
     }
     until_written(printer);
-    String::from_utf8(text).unwrap().trim_start_matches('.').trim_end_matches('\0').to_owned()
+    String::from_utf8(text)
+        .unwrap()
+        .trim_start_matches('.')
+        .trim_end_matches('\0')
+        .to_owned()
 }
 
 pub(in crate::ui) fn until_written(printer: &Printer) {
-    printer.0.changed.wait_while(&mut printer.queue(), |queue| queue.written < queue.queued);
+    printer
+        .0
+        .changed
+        .wait_while(&mut printer.queue(), |queue| queue.written < queue.queued);
 }
 
 #[test]
@@ -44,7 +51,10 @@ fn a_full_queue_drops_only_progress_and_says_so() {
     printer.print(Kind::Message, b"warning\n");
     printer.print(Kind::Result, b"summary\n");
     assert!(printer.has_kept_text());
-    assert_eq!(read(&printer, &mut reader), "the output was not read, so it lacks 2 lines of progress here\nwarning\nsummary\n");
+    assert_eq!(
+        read(&printer, &mut reader),
+        "the output was not read, so it lacks 2 lines of progress here\nwarning\nsummary\n"
+    );
     assert!(!printer.has_kept_text() && printer.failure().is_none());
 }
 
@@ -69,8 +79,15 @@ fn a_non_blocking_pipe_that_is_full_loses_nothing() {
 
 #[test]
 fn only_a_result_that_cannot_be_written_is_a_failure() {
-    let printer = Printer::start(Descriptor(OpenOptions::new().write(true).open("/dev/full").unwrap()), None);
-    for (kind, expected) in [(Kind::Progress, None), (Kind::Message, None), (Kind::Result, Some(io::ErrorKind::StorageFull))] {
+    let printer = Printer::start(
+        Descriptor(OpenOptions::new().write(true).open("/dev/full").unwrap()),
+        None,
+    );
+    for (kind, expected) in [
+        (Kind::Progress, None),
+        (Kind::Message, None),
+        (Kind::Result, Some(io::ErrorKind::StorageFull)),
+    ] {
         printer.print(kind, b"line\n");
         until_written(&printer);
         assert_eq!(printer.failure().map(|error| error.kind()), expected);

@@ -27,21 +27,37 @@ enum BlockedLayer {
 /// Actions of the steps that block a layer.
 const BLOCKING_ACTIONS: [&str; 2] = ["pause", "link"];
 
-/// The layers that delayed the change, found from the run's events without the blocking steps and the plan.
+/// The layers that delayed the change, found from the run's events without the blocking steps and
+/// the plan.
 fn read(folder: &Path) -> Vec<Bottleneck> {
-    let events: Vec<TimedEvent> = EventReader::open(folder).unwrap().map(Result::unwrap).collect();
+    let events: Vec<TimedEvent> = EventReader::open(folder)
+        .unwrap()
+        .map(Result::unwrap)
+        .collect();
     let hidden: BTreeSet<StepNumber> = events
         .iter()
         .filter_map(|stamped| match &stamped.event {
-            Event::StepRequested { step, action, .. } if BLOCKING_ACTIONS.contains(&action.as_str()) => Some(*step),
+            Event::StepRequested { step, action, .. }
+                if BLOCKING_ACTIONS.contains(&action.as_str()) =>
+            {
+                Some(*step)
+            }
             _ => None,
         })
         .collect();
     let mut analysis = Analysis::new();
-    for stamped in events.into_iter().filter_map(|stamped| blinded(stamped, &hidden)) {
+    for stamped in events
+        .into_iter()
+        .filter_map(|stamped| blinded(stamped, &hidden))
+    {
         analysis.fold(&stamped);
     }
-    analysis.finish().layers.into_iter().filter_map(|finding| finding.bottleneck).collect()
+    analysis
+        .finish()
+        .layers
+        .into_iter()
+        .filter_map(|finding| finding.bottleneck)
+        .collect()
 }
 
 /// The event as the analysis may see it, or `None` if it is hidden.
@@ -64,7 +80,8 @@ fn blinded(mut stamped: TimedEvent, hidden: &BTreeSet<StepNumber>) -> Option<Tim
     Some(stamped)
 }
 
-/// The analysis must name the layer and node that the round blocked, and no other delay, however short.
+/// The analysis must name the layer and node that the round blocked, and no other delay, however
+/// short.
 fn assert_diagnosed(folder: &Path, blocked: BlockedLayer) {
     let held = read(folder);
     let expected = match blocked {
@@ -74,7 +91,13 @@ fn assert_diagnosed(folder: &Path, blocked: BlockedLayer) {
         BlockedLayer::ClientLink(node) => vec![(Layer::Route, Some(node))],
         BlockedLayer::Nothing => vec![],
     };
-    assert_eq!(held.iter().map(|held| (held.layer, held.node)).collect::<Vec<_>>(), expected, "{blocked:?}: {held:#?}");
+    assert_eq!(
+        held.iter()
+            .map(|held| (held.layer, held.node))
+            .collect::<Vec<_>>(),
+        expected,
+        "{blocked:?}: {held:#?}"
+    );
 }
 
 #[test]
@@ -87,8 +110,16 @@ fn the_blocked_layer_of_each_recorded_round_is_named() {
         ("nothing", BlockedLayer::Nothing),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        let recorded = File::open(format!("{}/tests/data/blind/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        std::io::copy(&mut flate2::read::GzDecoder::new(recorded), &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
+        let recorded = File::open(format!(
+            "{}/tests/data/blind/{name}.jsonl.gz",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .unwrap();
+        std::io::copy(
+            &mut flate2::read::GzDecoder::new(recorded),
+            &mut File::create(folder.path().join("facts.jsonl")).unwrap(),
+        )
+        .unwrap();
         assert_diagnosed(folder.path(), blocked);
     }
 }

@@ -30,7 +30,11 @@ pub(crate) fn rule_of(command: &str) -> Rule<'_> {
         ["chaos", "run", ..] if words.contains(&"--dry-run") => Rule::Cheap,
         ["chaos", "trace", ..] => Rule::Trace,
         ["chaos", "compare", ..] if words.contains(&"--dry-run") => Rule::Cheap,
-        ["chaos", "run" | "bench" | "compare" | "capacity" | "cluster" | "doctor" | "clean" | "report", ..] => Rule::Brokers,
+        [
+            "chaos",
+            "run" | "bench" | "compare" | "capacity" | "cluster" | "doctor" | "clean" | "report",
+            ..,
+        ] => Rule::Brokers,
         ["chaos", ..] => Rule::Cheap,
         ["make", target, ..] => Rule::MakeTarget(target),
         ["cargo", ..] => Rule::Skip,
@@ -51,12 +55,28 @@ impl Example {
         rule_of(&self.command)
     }
 
-    /// Runs it with the built `chaos` on the path. It must exit with 0 and print what the document shows.
+    /// Runs it with the built `chaos` on the path. It must exit with 0 and print what the document
+    /// shows.
     pub(crate) fn run(&self, folder: &Path) -> Output {
         let chaos = Path::new(env!("CARGO_BIN_EXE_chaos"));
-        let path = format!("{}:{}", chaos.parent().unwrap().display(), std::env::var("PATH").unwrap());
-        let output = Command::new("sh").args(["-c", &self.command]).current_dir(folder).env("PATH", path).output().unwrap();
-        assert!(output.status.success(), "{}: {}\n{}", self.command, output.status, text(&output));
+        let path = format!(
+            "{}:{}",
+            chaos.parent().unwrap().display(),
+            std::env::var("PATH").unwrap()
+        );
+        let output = Command::new("sh")
+            .args(["-c", &self.command])
+            .current_dir(folder)
+            .env("PATH", path)
+            .output()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "{}: {}\n{}",
+            self.command,
+            output.status,
+            text(&output)
+        );
         if !self.output.is_empty() {
             assert_eq!(text(&output), self.output, "{}", self.command);
         }
@@ -64,7 +84,8 @@ impl Example {
     }
 }
 
-/// Visits every example in order, with a folder that holds the shipped plans. Returns how many `check` accepted.
+/// Visits every example in order, with a folder that holds the shipped plans. Returns how many
+/// `check` accepted.
 pub(crate) fn for_each(check: impl Fn(&mut Example, &Path) -> bool) -> usize {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut checked = 0;
@@ -102,12 +123,17 @@ pub(crate) fn parse(text: &str) -> Vec<Example> {
         } else if let Some(command) = line.strip_prefix("$ ")
             && inside
         {
-            found.push(Example { command: command.trim_end_matches('\\').to_owned(), output: String::new() });
+            found.push(Example {
+                command: command.trim_end_matches('\\').to_owned(),
+                output: String::new(),
+            });
         } else if let Some(example) = found.last_mut()
             && inside
         {
             if continues {
-                example.command.push_str(line.trim_start().trim_end_matches('\\'));
+                example
+                    .command
+                    .push_str(line.trim_start().trim_end_matches('\\'));
             } else {
                 example.output.extend([line, "\n"]);
             }

@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
-use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics};
+use kafka_protocol::messages::offset_commit_response::{
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+};
+use kafka_protocol::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
+};
 use kafka_protocol::messages::*;
 
 use super::matrix::GROUP;
@@ -22,15 +26,26 @@ impl Groups {
     }
 
     pub(super) fn list(&self) -> ListGroupsResponse {
-        let groups = self.0.keys().map(|id| ListedGroup::default().with_group_id(GroupId(text(id))));
+        let groups = self
+            .0
+            .keys()
+            .map(|id| ListedGroup::default().with_group_id(GroupId(text(id))));
         ListGroupsResponse::default().with_groups(groups.collect())
     }
 
     pub(super) fn delete(&mut self, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
         let mut response = DeleteGroupsResponse::default();
         for id in request.groups_names {
-            let code = if self.0.remove(id.as_str()).is_some() { 0 } else { GROUP_ID_NOT_FOUND };
-            response.results.push(DeletableGroupResult::default().with_group_id(id).with_error_code(code));
+            let code = if self.0.remove(id.as_str()).is_some() {
+                0
+            } else {
+                GROUP_ID_NOT_FOUND
+            };
+            response.results.push(
+                DeletableGroupResult::default()
+                    .with_group_id(id)
+                    .with_error_code(code),
+            );
         }
         response
     }
@@ -41,10 +56,20 @@ impl Groups {
         for topic in request.topics {
             let mut partitions = Vec::new();
             for partition in &topic.partitions {
-                offsets.insert((topic.name.to_string(), partition.partition_index), partition.committed_offset);
-                partitions.push(OffsetCommitResponsePartition::default().with_partition_index(partition.partition_index));
+                offsets.insert(
+                    (topic.name.to_string(), partition.partition_index),
+                    partition.committed_offset,
+                );
+                partitions.push(
+                    OffsetCommitResponsePartition::default()
+                        .with_partition_index(partition.partition_index),
+                );
             }
-            response.topics.push(OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions));
+            response.topics.push(
+                OffsetCommitResponseTopic::default()
+                    .with_name(topic.name)
+                    .with_partitions(partitions),
+            );
         }
         response
     }
@@ -54,11 +79,23 @@ impl Groups {
         let mut response = OffsetFetchResponse::default();
         for group in request.groups {
             let mut topics = Vec::new();
-            for ((topic, index), offset) in self.0.get(group.group_id.as_str()).into_iter().flatten() {
-                let partition = OffsetFetchResponsePartitions::default().with_partition_index(*index).with_committed_offset(*offset);
-                topics.push(OffsetFetchResponseTopics::default().with_name(TopicName(text(topic))).with_partitions(vec![partition]));
+            for ((topic, index), offset) in
+                self.0.get(group.group_id.as_str()).into_iter().flatten()
+            {
+                let partition = OffsetFetchResponsePartitions::default()
+                    .with_partition_index(*index)
+                    .with_committed_offset(*offset);
+                topics.push(
+                    OffsetFetchResponseTopics::default()
+                        .with_name(TopicName(text(topic)))
+                        .with_partitions(vec![partition]),
+                );
             }
-            response.groups.push(OffsetFetchResponseGroup::default().with_group_id(group.group_id).with_topics(topics));
+            response.groups.push(
+                OffsetFetchResponseGroup::default()
+                    .with_group_id(group.group_id)
+                    .with_topics(topics),
+            );
         }
         response
     }

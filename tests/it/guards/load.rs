@@ -5,22 +5,34 @@ use super::{FAULT_OPTIONS, Fake, with_cluster};
 
 #[tokio::test]
 async fn a_stalled_terminal() {
-    with_cluster(State::Healthy, async |cluster| cluster.check_stalled_terminal().await).await;
+    with_cluster(State::Healthy, async |cluster| {
+        cluster.check_stalled_terminal().await
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn an_unread_pipe() {
-    with_cluster(State::Healthy, async |cluster| cluster.check_unread_pipe().await).await;
+    with_cluster(State::Healthy, async |cluster| {
+        cluster.check_unread_pipe().await
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn the_disk_guard_needs_no_reader() {
-    with_cluster(State::SmallDisk, async |cluster| cluster.check_small_disk_with_stalled_output().await).await;
+    with_cluster(State::SmallDisk, async |cluster| {
+        cluster.check_small_disk_with_stalled_output().await
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn results_that_cannot_be_written_delay_neither_abort_if_nor_the_clean_up() {
-    with_cluster(State::Healthy, async |cluster| cluster.check_stalled_results().await).await;
+    with_cluster(State::Healthy, async |cluster| {
+        cluster.check_stalled_results().await
+    })
+    .await;
 }
 
 fn hide_disk_space(cluster: matrix::Cluster<'_>) {
@@ -30,7 +42,9 @@ fn hide_disk_space(cluster: matrix::Cluster<'_>) {
 #[tokio::test]
 async fn unknown_disk_space() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_disk_space_that_becomes_unknown(&|| hide_disk_space(cluster)).await;
+        cluster
+            .check_disk_space_that_becomes_unknown(&|| hide_disk_space(cluster))
+            .await;
         cluster.check_unknown_disk_space().await;
     })
     .await;
@@ -51,15 +65,36 @@ async fn ctrl_z_in_a_pipeline_is_answered_on_the_terminal() {
     let fake = Fake::start(State::Healthy);
     matrix::write_plans(fake.folder.path());
     let chaos = fake.chaos(&format!("run restart.toml {FAULT_OPTIONS}"));
-    let words = Vec::from_iter([chaos.get_program()].into_iter().chain(chaos.get_args()).map(|word| format!("'{}'", word.display())));
+    let words = Vec::from_iter(
+        [chaos.get_program()]
+            .into_iter()
+            .chain(chaos.get_args())
+            .map(|word| format!("'{}'", word.display())),
+    );
     let mut script = std::process::Command::new("script");
-    script.args(["-qfec", &format!("echo $$ >pid; exec {} >log 2>&1", words.join(" ")), "/dev/null"]);
-    script.current_dir(&fake.folder).env("XDG_STATE_HOME", fake.folder.path()).env("SHELL", "/bin/sh").stdin(std::process::Stdio::piped());
+    script.args([
+        "-qfec",
+        &format!("echo $$ >pid; exec {} >log 2>&1", words.join(" ")),
+        "/dev/null",
+    ]);
+    script
+        .current_dir(&fake.folder)
+        .env("XDG_STATE_HOME", fake.folder.path())
+        .env("SHELL", "/bin/sh")
+        .stdin(std::process::Stdio::piped());
     let mut terminal = Started::of(script);
-    matrix::until("the fault", async || fake.folder.path().join("down-0").exists()).await;
+    matrix::until("the fault", async || {
+        fake.folder.path().join("down-0").exists()
+    })
+    .await;
     let pid = std::fs::read_to_string(fake.folder.path().join("pid")).unwrap();
-    let signal =
-        |signal| rustix::process::kill_process(rustix::process::Pid::from_raw(pid.trim().parse().unwrap()).unwrap(), signal).unwrap();
+    let signal = |signal| {
+        rustix::process::kill_process(
+            rustix::process::Pid::from_raw(pid.trim().parse().unwrap()).unwrap(),
+            signal,
+        )
+        .unwrap()
+    };
     signal(rustix::process::Signal::TSTP);
     terminal.until_printed("The run goes on").await;
     signal(rustix::process::Signal::INT);

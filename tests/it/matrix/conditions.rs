@@ -7,7 +7,15 @@ use serde::Deserialize;
 use toml::Table;
 
 /// The columns of the matrix, by their names in the plan.
-pub(crate) const CLIENTS: [&str; 7] = ["native", "librdkafka", "java", "consumer", "librdkafka-group", "java-group", "app"];
+pub(crate) const CLIENTS: [&str; 7] = [
+    "native",
+    "librdkafka",
+    "java",
+    "consumer",
+    "librdkafka-group",
+    "java-group",
+    "app",
+];
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -61,14 +69,24 @@ impl Cell {
 }
 
 pub(crate) fn all() -> Vec<Condition> {
-    let mut file: BTreeMap<String, Vec<Condition>> = toml::from_str(include_str!("../../data/matrix/conditions.toml")).unwrap();
+    let mut file: BTreeMap<String, Vec<Condition>> =
+        toml::from_str(include_str!("../../data/matrix/conditions.toml")).unwrap();
     file.remove("condition").unwrap()
 }
 
 impl Condition {
     pub(crate) fn cell(&self, client: &str) -> &Cell {
-        let found: Vec<_> = self.cells.iter().filter(|(names, _)| names.split(' ').any(|name| name == client)).collect();
-        assert_eq!(found.len(), 1, "{} must have one cell for {client}", self.name);
+        let found: Vec<_> = self
+            .cells
+            .iter()
+            .filter(|(names, _)| names.split(' ').any(|name| name == client))
+            .collect();
+        assert_eq!(
+            found.len(),
+            1,
+            "{} must have one cell for {client}",
+            self.name
+        );
         found[0].1
     }
 
@@ -84,7 +102,11 @@ impl Condition {
 
     /// An archive of `facts.jsonl` and the application's uncompressed history.
     pub(crate) fn recording(&self) -> PathBuf {
-        PathBuf::from(format!("{}/tests/data/matrix/recorded/{}.tar.xz", env!("CARGO_MANIFEST_DIR"), self.name))
+        PathBuf::from(format!(
+            "{}/tests/data/matrix/recorded/{}.tar.xz",
+            env!("CARGO_MANIFEST_DIR"),
+            self.name
+        ))
     }
 }
 
@@ -103,7 +125,10 @@ fn merge(base: &mut Table, changes: &Table) {
 fn merge_by_name(entries: &mut [toml::Value], by_names: &Table) {
     for (names, changes) in by_names {
         for name in names.split(' ') {
-            let entry = entries.iter_mut().find(|entry| entry["name"].as_str() == Some(name)).expect(name);
+            let entry = entries
+                .iter_mut()
+                .find(|entry| entry["name"].as_str() == Some(name))
+                .expect(name);
             merge(entry.as_table_mut().unwrap(), changes.as_table().unwrap());
         }
     }

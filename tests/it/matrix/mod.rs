@@ -17,11 +17,25 @@ use crate::program::{chaos, text};
 
 pub(crate) fn unpack(archive: &Path) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    let output = Command::new("tar").arg("-xJf").arg(archive).current_dir(folder.path()).output().unwrap();
-    assert!(output.status.success(), "cannot unpack {}: {}", archive.display(), text(&output));
+    let output = Command::new("tar")
+        .arg("-xJf")
+        .arg(archive)
+        .current_dir(folder.path())
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "cannot unpack {}: {}",
+        archive.display(),
+        text(&output)
+    );
     let history = folder.path().join(HISTORY);
     let mut compressed = GzEncoder::new(File::create(&history).unwrap(), Compression::none());
-    std::io::copy(&mut File::open(history.with_extension("")).unwrap(), &mut compressed).unwrap();
+    std::io::copy(
+        &mut File::open(history.with_extension("")).unwrap(),
+        &mut compressed,
+    )
+    .unwrap();
     compressed.finish().unwrap();
     folder
 }
@@ -47,13 +61,32 @@ fn each_condition_has_a_valid_plan_and_one_kind_of_result_for_each_client() {
     for condition in conditions::all() {
         for client in CLIENTS {
             let cell = condition.cell(client);
-            let kinds = [cell.unaffected.is_some(), cell.unreachable.is_some(), cell.damage.is_some(), !cell.first.is_empty()];
-            assert_eq!(kinds.into_iter().filter(|is_set| *is_set).count(), 1, "{}, {client}", condition.name);
-            assert!(cell.causes.is_empty() || !cell.first.is_empty(), "{}, {client}", condition.name);
+            let kinds = [
+                cell.unaffected.is_some(),
+                cell.unreachable.is_some(),
+                cell.damage.is_some(),
+                !cell.first.is_empty(),
+            ];
+            assert_eq!(
+                kinds.into_iter().filter(|is_set| *is_set).count(),
+                1,
+                "{}, {client}",
+                condition.name
+            );
+            assert!(
+                cell.causes.is_empty() || !cell.first.is_empty(),
+                "{}, {client}",
+                condition.name
+            );
         }
         fs::write(&plan, condition.plan_text()).unwrap();
         let output = chaos(&["plan", "check"]).arg(&plan).output().unwrap();
-        assert!(output.status.success(), "{}: {}", condition.name, text(&output));
+        assert!(
+            output.status.success(),
+            "{}: {}",
+            condition.name,
+            text(&output)
+        );
     }
 }
 
@@ -63,7 +96,10 @@ fn a_recording_of_another_condition_is_graded_wrong() {
     let all = conditions::all();
     let named = |name: &str| all.iter().find(|condition| condition.name == name).unwrap();
     let folder = unpack(&named("size-limit").recording());
-    let wrong = grade(named("min-isr"), folder.path()).into_iter().filter(|row| !row.is_right).count();
+    let wrong = grade(named("min-isr"), folder.path())
+        .into_iter()
+        .filter(|row| !row.is_right)
+        .count();
     // The four writers, and the row of all causes.
     assert_eq!(wrong, 5);
 }

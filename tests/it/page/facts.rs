@@ -1,5 +1,5 @@
-//! Generates the `facts.jsonl` of synthetic runs of any size and with any names, using a subset of the event kinds. The same shape always
-//! gives the same events.
+//! Generates the `facts.jsonl` of synthetic runs of any size and with any names, using a subset of
+//! the event kinds. The same shape always gives the same events.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -57,7 +57,11 @@ pub(crate) const BIG: Shape = Shape {
 
 /// Writes `facts.jsonl` of such a run into a folder.
 pub(crate) fn write(shape: Shape, folder: &Path) {
-    let mut run = Run { shape, lines: String::new(), histograms: HashMap::new() };
+    let mut run = Run {
+        shape,
+        lines: String::new(),
+        histograms: HashMap::new(),
+    };
     run.start();
     run.cluster();
     for second in -WARMUP_S..shape.seconds {
@@ -83,26 +87,47 @@ impl Run {
     }
 
     fn histogram(&mut self, count: u64, middle_us: u64) -> Value {
-        self.histograms.entry((count, middle_us)).or_insert_with(|| histogram_of(count, middle_us)).clone()
+        self.histograms
+            .entry((count, middle_us))
+            .or_insert_with(|| histogram_of(count, middle_us))
+            .clone()
     }
 
     fn start(&mut self) {
         let shape = self.shape;
-        let groups: Vec<_> =
-            shape.groups.iter().map(|name| json!({"name": name, "engine": "native", "producers": shape.producers})).collect();
+        let groups: Vec<_> = shape
+            .groups
+            .iter()
+            .map(|name| json!({"name": name, "engine": "native", "producers": shape.producers}))
+            .collect();
         self.event(
             -WARMUP_S * 1000,
             "run_started",
             json!({
-                "run_id": "d3a54246", "plan": shape.plan, "plan_text": format!("# {}\nname = \"{}\"\n", shape.text, shape.plan),
-                "plan_sha256": "00", "plan_path": format!("plans/{}.toml", shape.plan), "seed": 7, "steady_at": "2026-11-29T23:42:00Z",
+                "run_id": "d3a54246", "plan": shape.plan, "plan_text": format!(
+                    "# {}\nname = \"{}\"\n", shape.text, shape.plan
+                ),
+                "plan_sha256": "00", "plan_path": format!(
+                    "plans/{}.toml", shape.plan
+                ), "seed": 7, "steady_at": "2026-11-29T23:42:00Z",
                 "versions": {"chaos": "0.1.0", "kafka": "4.3.0"}, "machine": {"cores": "2"},
                 "phases_us": [WARMUP_S * 1_000_000, 10_000_000, 10_000_000], "groups": groups,
-                "requesters": [{"name": "storm", "requesters": 2, "list": "all"}], "warnings": [shape.text],
+                "requesters": [
+                    {"name": "storm", "requesters": 2, "list": "all"}
+                ], "warnings": [shape.text],
             }),
         );
-        self.event(-WARMUP_S * 1000, "expected", json!({"metric": "records.failed", "group": null, "comparison": "==", "value": 0.0}));
-        for (phase, at) in [("warmup", -WARMUP_S), ("steady", 0), ("steps", 10), ("recovery", shape.seconds - 10)] {
+        self.event(
+            -WARMUP_S * 1000,
+            "expected",
+            json!({"metric": "records.failed", "group": null, "comparison": "==", "value": 0.0}),
+        );
+        for (phase, at) in [
+            ("warmup", -WARMUP_S),
+            ("steady", 0),
+            ("steps", 10),
+            ("recovery", shape.seconds - 10),
+        ] {
             self.event(at * 1000, "phase_started", json!({"phase": phase}));
         }
     }
@@ -110,17 +135,51 @@ impl Run {
     /// The initial state of the metadata log, the brokers' caches and the producers.
     fn cluster(&mut self) {
         let shape = self.shape;
-        let partitions: Vec<_> = (0..shape.partitions).map(|partition| self.partition(partition, 0)).collect();
-        let brokers: Vec<_> = (1..=NODES)
-            .map(|broker| json!({"broker": broker, "broker_epoch": 10 + broker, "is_fenced": false, "in_controlled_shutdown": false}))
+        let partitions: Vec<_> = (0..shape.partitions)
+            .map(|partition| self.partition(partition, 0))
             .collect();
-        let image = json!({"offset": 35, "controller": 3, "brokers": brokers, "partitions": partitions});
+        let brokers: Vec<_> = (1..=NODES)
+            .map(|broker| {
+                json!(
+                    {
+                        "broker": broker,
+                        "broker_epoch": 10 + broker,
+                        "is_fenced": false,
+                        "in_controlled_shutdown": false
+                    }
+                )
+            })
+            .collect();
+        let image =
+            json!({"offset": 35, "controller": 3, "brokers": brokers, "partitions": partitions});
         self.event(-9900, "controller_image", image);
         for group in shape.groups {
-            self.event(-9990, "group_started", json!({"group": group, "warnings": []}));
+            self.event(
+                -9990,
+                "group_started",
+                json!({"group": group, "warnings": []}),
+            );
             for producer in 0..shape.producers {
-                let who = json!({"group": group, "producer": producer, "topic": shape.topic, "topic_id": TOPIC_ID});
-                let count = merged(&who, json!({"from": 0, "to": shape.partitions, "node": -2, "reason": "start", "update_version": 2}));
+                let who = json!(
+                    {
+                        "group": group,
+                        "producer": producer,
+                        "topic": shape.topic,
+                        "topic_id": TOPIC_ID
+                    }
+                );
+                let count = merged(
+                    &who,
+                    json!(
+                        {
+                            "from": 0,
+                            "to": shape.partitions,
+                            "node": -2,
+                            "reason": "start",
+                            "update_version": 2
+                        }
+                    ),
+                );
                 self.event(-9800, "partition_count", count);
                 self.event(
                     -9000,
@@ -130,12 +189,27 @@ impl Run {
                 );
                 for partition in 0..shape.partitions {
                     let at = merged(&who, json!({"partition": partition}));
-                    let first = merged(&at, json!({"from": null, "to": leader(partition, 0), "epoch": 0, "node": -2, "update_version": 2}));
+                    let first = merged(
+                        &at,
+                        json!(
+                            {
+                                "from": null,
+                                "to": leader(partition, 0),
+                                "epoch": 0,
+                                "node": -2,
+                                "update_version": 2
+                            }
+                        ),
+                    );
                     if producer < REPORTING_PRODUCERS {
                         self.event(-9790, "leader_seen", first);
                     }
                     if is_used(shape, producer, partition) {
-                        self.event(-8900, "partition_first_used", merged(&at, json!({"due_us": -9_000_000})));
+                        self.event(
+                            -8900,
+                            "partition_first_used",
+                            merged(&at, json!({"due_us": -9_000_000})),
+                        );
                     }
                 }
             }
@@ -143,7 +217,9 @@ impl Run {
     }
 
     fn partition(&self, partition: i64, epoch: i64) -> Value {
-        let isr: Vec<_> = (1..=NODES).filter(|node| epoch % 2 == 0 || *node != leader(partition, epoch - 1)).collect();
+        let isr: Vec<_> = (1..=NODES)
+            .filter(|node| epoch % 2 == 0 || *node != leader(partition, epoch - 1))
+            .collect();
         json!({"topic": self.shape.topic, "topic_id": TOPIC_ID, "partition": partition, "leader": leader(partition, epoch),
                "leader_epoch": epoch, "partition_epoch": epoch, "replicas": [1, 2, 3], "isr": isr, "elr": [], "is_unclean": false})
     }
@@ -161,17 +237,31 @@ impl Run {
             let rate = 20 * u64::from(self.shape.producers);
             let ok = if is_stalled { 0 } else { rate };
             let failed = u64::from(is_stalled && since_step == 2);
-            let named = [("response_ok", self.histogram(ok, 3000)), ("service_ok", self.histogram(ok, 2000))];
-            let histograms: serde_json::Map<_, _> =
-                named.into_iter().filter(|(_, text)| text.is_string()).map(|(name, text)| (name.to_owned(), text)).collect();
+            let named = [
+                ("response_ok", self.histogram(ok, 3000)),
+                ("service_ok", self.histogram(ok, 2000)),
+            ];
+            let histograms: serde_json::Map<_, _> = named
+                .into_iter()
+                .filter(|(_, text)| text.is_string())
+                .map(|(name, text)| (name.to_owned(), text))
+                .collect();
             self.event(
                 end_ms,
                 "second",
                 json!({
                     "group": group, "second": second,
-                    "counts": {"due": rate, "sent": rate, "ok": ok - failed.min(ok), "failed": failed, "indeterminate": failed},
+                    "counts": {
+                        "due": rate,
+                        "sent": rate,
+                        "ok": ok - failed.min(ok),
+                        "failed": failed,
+                        "indeterminate": failed
+                    },
                     "blocked_metadata": 0, "blocked_memory": 0, "in_flight": if is_stalled { rate * 3 } else { 4 }, "buffer_free_bytes": 33_000_000,
-                    "metadata_requests": if is_stalled { json!({"disconnect": self.shape.producers, "produce_error": 1}) } else { json!({"age": 1}) },
+                    "metadata_requests": if is_stalled {
+                        json!({"disconnect": self.shape.producers, "produce_error": 1})
+                    } else { json!({"age": 1}) },
                     "metadata_request_bytes": 50, "metadata_response_bytes": 400, "metadata_age_max_ms": 1000,
                     "cached_partitions_min": self.shape.partitions, "cached_partitions_max": self.shape.partitions,
                     "partitions_used_max": self.shape.partitions, "stalled_pairs": if is_stalled { 2 } else { 0 }, "stalled_max_ms": 0,
@@ -213,8 +303,16 @@ impl Run {
             let usage = json!({"read_at_us": end_ms * 1000, "cpu_us_total": 400_000 * (second + WARMUP_S) + 9000 * node,
                                "memory_bytes": 340_000_000 + node, "rx_bytes_total": 39_022, "tx_bytes_total": 37_299});
             let led = json!({"leaders": probed.len(), "under_replicated": 0, "probed": probed});
-            let state = if node == 1 && self.is_killed(second) { "exited" } else { "running" };
-            self.event(end_ms, "broker", json!({"second": second, "node": node, "state": state, "usage": usage, "led": led}));
+            let state = if node == 1 && self.is_killed(second) {
+                "exited"
+            } else {
+                "running"
+            };
+            self.event(
+                end_ms,
+                "broker",
+                json!({"second": second, "node": node, "state": state, "usage": usage, "led": led}),
+            );
         }
     }
 
@@ -232,28 +330,62 @@ impl Run {
         let at_ms = second * 1000;
         let action = if number % 2 == 1 { "kill" } else { "start" };
         let step = json!({"step": number});
-        let requested =
-            json!({"parent": null, "round": null, "action": action, "target": shape.text, "nodes": [1], "was_controller": false});
+        let requested = json!(
+            {
+                "parent": null,
+                "round": null,
+                "action": action,
+                "target": shape.text,
+                "nodes": [1],
+                "was_controller": false
+            }
+        );
         self.event(at_ms, "step_requested", merged(&step, requested));
         self.event(at_ms + 200, "step_acknowledged", step.clone());
-        self.event(at_ms + 300, "step_observed", merged(&step, json!({"detail": shape.text})));
-        self.event(at_ms + 310, "step_finished", merged(&step, json!({"outcome": "done", "detail": ""})));
-        for partition in (0..shape.partitions).filter(|partition| leader(*partition, number - 1) != leader(*partition, number)).take(200) {
+        self.event(
+            at_ms + 300,
+            "step_observed",
+            merged(&step, json!({"detail": shape.text})),
+        );
+        self.event(
+            at_ms + 310,
+            "step_finished",
+            merged(&step, json!({"outcome": "done", "detail": ""})),
+        );
+        for partition in (0..shape.partitions)
+            .filter(|partition| leader(*partition, number - 1) != leader(*partition, number))
+            .take(200)
+        {
             let mut record = self.partition(partition, number);
             record["offset"] = json!(100 + number * 1000 + partition);
             record["controller_epoch"] = json!(1);
             record["controller_time_us"] = json!((at_ms + 1500) * 1000);
             record["change"] = json!("partition_changed");
             self.event(at_ms + 1600, "controller_record", record);
-            for (group, producer) in shape.groups.iter().flat_map(|group| (0..shape.producers).map(move |producer| (group, producer))) {
-                let pair = json!({"group": group, "producer": producer, "topic": shape.topic, "partition": partition});
-                let seen = json!({"topic_id": TOPIC_ID, "from": leader(partition, number - 1), "to": leader(partition, number),
+            for (group, producer) in shape
+                .groups
+                .iter()
+                .flat_map(|group| (0..shape.producers).map(move |producer| (group, producer)))
+            {
+                let pair = json!(
+                    {
+                        "group": group,
+                        "producer": producer,
+                        "topic": shape.topic,
+                        "partition": partition
+                    }
+                );
+                let seen = json!({"topic_id": TOPIC_ID, "from": leader(
+                    partition, number - 1
+                ), "to": leader(partition, number),
                                   "epoch": number, "node": 2, "update_version": number + 2});
                 if producer < REPORTING_PRODUCERS {
                     self.event(at_ms + 1800, "leader_seen", merged(&pair, seen));
                 }
                 let gap = json!({"last_ok_us": (at_ms - 50) * 1000, "first_due_us": at_ms * 1000, "first_error_us": null,
-                                 "first_ok_us": (at_ms + 2500 + 7 * partition + i64::from(producer)) * 1000});
+                                 "first_ok_us": (
+                                     at_ms + 2500 + 7 * partition + i64::from(producer)
+                                 ) * 1000});
                 if is_used(shape, producer, partition) {
                     self.event(at_ms + 2900, "gap", merged(&pair, gap));
                 }
@@ -273,7 +405,11 @@ impl Run {
     /// All producers except the last of each group see one more partition.
     fn grow(&mut self, at_ms: i64) {
         let shape = self.shape;
-        for (group, producer) in shape.groups.iter().flat_map(|group| (1..shape.producers).map(move |after| (group, after - 1))) {
+        for (group, producer) in shape
+            .groups
+            .iter()
+            .flat_map(|group| (1..shape.producers).map(move |after| (group, after - 1)))
+        {
             let count = json!({"group": group, "producer": producer, "topic": shape.topic, "topic_id": TOPIC_ID, "from": shape.partitions,
                                "to": shape.partitions + 1, "node": 2, "reason": "age", "update_version": 3});
             self.event(at_ms, "partition_count", count);
@@ -283,7 +419,9 @@ impl Run {
     fn end(&mut self) {
         let end_ms = self.shape.seconds * 1000;
         let first = json!({"group": self.shape.groups[0], "producer": 0, "metadata_requests": null, "blocked_metadata_us": 0,
-                           "totals": {"due": 1, "sent": 1, "ok": 1, "failed": 0, "indeterminate": 0},
+                           "totals": {
+                               "due": 1, "sent": 1, "ok": 1, "failed": 0, "indeterminate": 0
+                           },
                            "blocked_memory_us": 0, "cached_partitions": null});
         self.event(end_ms - 5000, "producer_totals", first);
         self.event(end_ms, "phase_started", json!({"phase": "drain"}));
@@ -317,7 +455,9 @@ fn histogram_of(count: u64, middle_us: u64) -> Value {
 /// The union of two objects' fields.
 fn merged(first: &Value, second: Value) -> Value {
     let mut both = first.as_object().unwrap().clone();
-    let Value::Object(second) = second else { panic!("{second} is no object") };
+    let Value::Object(second) = second else {
+        panic!("{second} is no object")
+    };
     both.extend(second);
     Value::Object(both)
 }

@@ -1,11 +1,15 @@
-//! The stored suites, capacity search, comparisons and hunt, each read as a whole. `reports` checks their runs.
+//! The stored suites, capacity search, comparisons and hunt, each read as a whole. `reports` checks
+//! their runs.
 
 use std::fs;
 use std::path::Path;
 
 use kafka_chaos::run::compare::Manifest;
 
-use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, printed_json, read_json, remove_throughput, unpack};
+use super::{
+    THROUGHPUT, assert_stored, assert_superset, chaos_in, printed_json, read_json,
+    remove_throughput, unpack,
+};
 use crate::program::text;
 
 #[test]
@@ -22,10 +26,17 @@ fn a_suite_gives_the_same_scorecard() {
         assert_eq!(output.status.code(), Some(code), "{}", text(&output));
         let json = |folder: &Path| read_json(&folder.join("scorecard.json"));
         assert_superset(archive, &json(stored.path()), &json(folder.path()), &[]);
-        assert_stored(archive, &stored.path().join("scorecard.xml"), fs::read(folder.path().join("scorecard.xml")).unwrap());
+        assert_stored(
+            archive,
+            &stored.path().join("scorecard.xml"),
+            fs::read(folder.path().join("scorecard.xml")).unwrap(),
+        );
         let markdown = |folder: &Path| fs::read_to_string(folder.join("scorecard.md")).unwrap();
         let found = markdown(folder.path());
-        for line in markdown(stored.path()).lines().filter(|line| line.starts_with(['|', '-'])) {
+        for line in markdown(stored.path())
+            .lines()
+            .filter(|line| line.starts_with(['|', '-']))
+        {
             assert!(found.contains(line), "{line}\n{found}");
         }
     }
@@ -39,13 +50,19 @@ fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
     let output = chaos_in(folder.path(), &["suite", "--report", "."]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output));
     let markdown = fs::read_to_string(folder.path().join("scorecard.md")).unwrap();
-    assert!(markdown.contains("| verdict | app-kill | error |") && markdown.contains("| FAIL | 6.02 s | lost 100 |"), "{markdown}");
-    let [mut stored, found] = [stored, folder].map(|folder| read_json(&folder.path().join("scorecard.json")));
+    assert!(
+        markdown.contains("| verdict | app-kill | error |")
+            && markdown.contains("| FAIL | 6.02 s | lost 100 |"),
+        "{markdown}"
+    );
+    let [mut stored, found] =
+        [stored, folder].map(|folder| read_json(&folder.path().join("scorecard.json")));
     stored["faults"].as_array_mut().unwrap().reverse();
     for app in stored["apps"].as_array_mut().unwrap() {
         app["faults"].as_array_mut().unwrap().reverse();
     }
-    // The release left the 100 missing records of the flow out of `lost`, and passed the fault that lost them.
+    // The release left the 100 missing records of the flow out of `lost`, and passed the fault that
+    // lost them.
     stored["apps"][0]["lost"] = 100.into();
     stored["apps"][0]["faults"][1]["verdict"] = "FAIL".into();
     assert_superset("scorecard.json", &stored, &found, &[]);
@@ -55,7 +72,10 @@ fn a_suite_gives_its_scorecard_in_the_order_in_which_the_faults_ran() {
 fn a_capacity_search_gives_the_same_forecast() {
     let folder = unpack("0c850cb/capacity");
     let reports = unpack("0c850cb/reports");
-    let output = chaos_in(folder.path(), &["forecast", ".", "--clients", "1000", "--json"]);
+    let output = chaos_in(
+        folder.path(),
+        &["forecast", ".", "--clients", "1000", "--json"],
+    );
     assert!(output.status.success(), "{}", text(&output));
     let mut expected = read_json(&reports.path().join("0c850cb/capacity/forecast.json"));
     // The only field added since.
@@ -63,7 +83,10 @@ fn a_capacity_search_gives_the_same_forecast() {
         "requests_per_second": expected["peak"]["requests_per_second"]["high"],
         "response_bytes_per_second": expected["peak"]["response_bytes_per_second"]["high"],
     });
-    assert_eq!(serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap(), expected);
+    assert_eq!(
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap(),
+        expected
+    );
 }
 
 #[test]
@@ -77,32 +100,62 @@ fn a_finished_comparison_resumes_with_the_same_results() {
     let mut found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
     let mut expected = read_json(&stored.path().join("compare.json"));
     remove_throughput(&mut expected);
-    // By seconds.csv, the second variant's run has 5 acknowledgements in its 4 whole seconds of load after the baseline.
-    let after = remove_throughput(&mut found).into_iter().find(|figure| figure["name"]["window"] == "after").unwrap();
+    // By seconds.csv, the second variant's run has 5 acknowledgements in its 4 whole seconds of
+    // load after the baseline.
+    let after = remove_throughput(&mut found)
+        .into_iter()
+        .find(|figure| figure["name"]["window"] == "after")
+        .unwrap();
     assert_eq!(after["cells"][1]["median"], 1.25);
-    // The audit of the second run found no leader, which makes it UNKNOWN today. It is still compared.
-    assert_superset("compare.json", &expected, &found, &["about", "cells/1/verdicts", "verdict"]);
+    // The audit of the second run found no leader, which makes it UNKNOWN today. It is still
+    // compared.
+    assert_superset(
+        "compare.json",
+        &expected,
+        &found,
+        &["about", "cells/1/verdicts", "verdict"],
+    );
     for file in TABLES {
-        assert_eq!(without_throughput(&folder.path().join(file)), without_throughput(&stored.path().join(file)), "{file}");
+        assert_eq!(
+            without_throughput(&folder.path().join(file)),
+            without_throughput(&stored.path().join(file)),
+            "{file}"
+        );
     }
-    assert_stored("comparison.json", &stored.path().join("comparison.json"), fs::read(folder.path().join("comparison.json")).unwrap());
+    assert_stored(
+        "comparison.json",
+        &stored.path().join("comparison.json"),
+        fs::read(folder.path().join("comparison.json")).unwrap(),
+    );
 }
 
 #[test]
 fn a_comparison_of_the_seventh_release_gives_the_same_results() {
     let folder = unpack("e4750a79/comparison");
     let expected = read_json(&folder.path().join("compare.json"));
-    assert_superset("compare.json", &expected, &printed_json(folder.path(), &["compare", ".", "--json"]), &["about"]);
+    assert_superset(
+        "compare.json",
+        &expected,
+        &printed_json(folder.path(), &["compare", ".", "--json"]),
+        &["about"],
+    );
 }
 
 /// The cells of a CSV file, except for the rows and columns of that metric, and the verdicts.
 fn without_throughput(path: &Path) -> Vec<Vec<(String, String)>> {
     let mut reader = csv::Reader::from_path(path).unwrap();
     let header = reader.headers().unwrap().clone();
-    let rows = reader.records().map(Result::unwrap).filter(|row| !row.iter().any(|cell| cell.starts_with(THROUGHPUT)));
+    let rows = reader
+        .records()
+        .map(Result::unwrap)
+        .filter(|row| !row.iter().any(|cell| cell.starts_with(THROUGHPUT)));
     let cells = |row: csv::StringRecord| {
-        let kept = header.iter().zip(&row).filter(|(column, _)| !column.starts_with(THROUGHPUT) && *column != "verdict");
-        kept.map(|(column, cell)| (column.to_owned(), cell.to_owned())).collect()
+        let kept = header
+            .iter()
+            .zip(&row)
+            .filter(|(column, _)| !column.starts_with(THROUGHPUT) && *column != "verdict");
+        kept.map(|(column, cell)| (column.to_owned(), cell.to_owned()))
+            .collect()
     };
     rows.map(cells).collect()
 }
@@ -112,15 +165,30 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
     let folder = unpack("0c850cb/comparison");
     let manifest = Manifest::read(folder.path()).unwrap().unwrap();
     let variants = manifest.variants(folder.path()).unwrap();
-    let hashes: Vec<&String> = variants.iter().map(|variant| &variant.checked.plan.source.sha256).collect();
-    assert_eq!(hashes, [&manifest.variants[0].plan_sha256, &manifest.variants[1].plan_sha256]);
+    let hashes: Vec<&String> = variants
+        .iter()
+        .map(|variant| &variant.checked.plan.source.sha256)
+        .collect();
+    assert_eq!(
+        hashes,
+        [
+            &manifest.variants[0].plan_sha256,
+            &manifest.variants[1].plan_sha256
+        ]
+    );
 
     fs::remove_dir_all(folder.path().join("runs/004-1s-control")).unwrap();
     let output = chaos_in(folder.path(), &["compare", "--resume", "."]);
     let printed = text(&output);
     assert!(printed.contains("3 of 4 runs are finished"), "{printed}");
-    assert!(printed.contains("chaos 0.1.0 started this comparison"), "{printed}");
-    assert!(output.status.code() == Some(3) && printed.contains("cannot reach a container engine"), "{printed}");
+    assert!(
+        printed.contains("chaos 0.1.0 started this comparison"),
+        "{printed}"
+    );
+    assert!(
+        output.status.code() == Some(3) && printed.contains("cannot reach a container engine"),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -131,20 +199,97 @@ fn stored_results_are_baselines_that_accept_their_own_problems() {
     let repeated = unpack("0cbd7b34/baseline");
     let later_comparison = unpack("e4750a79/comparison");
     let rows: [(_, &[&str], _, _); 10] = [
-        (&later_suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
-        (&repeated, &["compare", ".", "--baseline", ".", "--tolerance", "outage.max=1%"], 0, "Against the baseline: PASS"),
-        (&suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
-        (&suite, &["suite", "--report", ".", "--baseline", ".", "--markdown"], 0, "## Against the baseline: PASS"),
-        (&suite, &["suite", "--baseline", ".", "--tolerance", "outage.max=1s", "--", "true"], 2, "record the baseline with --repeat"),
-        (&suite, &["suite", "--baseline", ".", "--tolerance", "latency.p99=1s", "--", "true"], 2, "the suite does not compare latency.p99"),
-        (&comparison, &["compare", ".", "--baseline", "."], 4, "the audit of 002-3s did not finish"),
-        (&later_comparison, &["compare", ".", "--baseline", "."], 0, "Against the baseline: PASS"),
-        (&comparison, &["compare", ".", "--baseline", "runs"], 2, "--baseline runs: "),
-        (&comparison, &["compare", "runs", "runs", "--baseline", "."], 2, "--baseline needs a plan"),
+        (
+            &later_suite,
+            &["suite", "--report", ".", "--baseline", "."],
+            0,
+            "(known)",
+        ),
+        (
+            &repeated,
+            &[
+                "compare",
+                ".",
+                "--baseline",
+                ".",
+                "--tolerance",
+                "outage.max=1%",
+            ],
+            0,
+            "Against the baseline: PASS",
+        ),
+        (
+            &suite,
+            &["suite", "--report", ".", "--baseline", "."],
+            0,
+            "(known)",
+        ),
+        (
+            &suite,
+            &["suite", "--report", ".", "--baseline", ".", "--markdown"],
+            0,
+            "## Against the baseline: PASS",
+        ),
+        (
+            &suite,
+            &[
+                "suite",
+                "--baseline",
+                ".",
+                "--tolerance",
+                "outage.max=1s",
+                "--",
+                "true",
+            ],
+            2,
+            "record the baseline with --repeat",
+        ),
+        (
+            &suite,
+            &[
+                "suite",
+                "--baseline",
+                ".",
+                "--tolerance",
+                "latency.p99=1s",
+                "--",
+                "true",
+            ],
+            2,
+            "the suite does not compare latency.p99",
+        ),
+        (
+            &comparison,
+            &["compare", ".", "--baseline", "."],
+            4,
+            "the audit of 002-3s did not finish",
+        ),
+        (
+            &later_comparison,
+            &["compare", ".", "--baseline", "."],
+            0,
+            "Against the baseline: PASS",
+        ),
+        (
+            &comparison,
+            &["compare", ".", "--baseline", "runs"],
+            2,
+            "--baseline runs: ",
+        ),
+        (
+            &comparison,
+            &["compare", "runs", "runs", "--baseline", "."],
+            2,
+            "--baseline needs a plan",
+        ),
     ];
     for (folder, arguments, code, expected) in rows {
         let output = chaos_in(folder.path(), arguments);
-        assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{arguments:?}: {}", text(&output));
+        assert!(
+            output.status.code() == Some(code) && text(&output).contains(expected),
+            "{arguments:?}: {}",
+            text(&output)
+        );
     }
 }
 
@@ -158,13 +303,29 @@ fn assert_hunt_resumes(archive: &str, plans: &[&str]) {
     let folder = unpack(archive);
     let template = folder.path().canonicalize().unwrap().join("order.json");
     fs::write(&template, r#"{"id":"{id}","amount":{int:1..500}}"#).unwrap();
-    for file in ["state.json"].iter().chain(plans).map(|file| folder.path().join(file)) {
-        fs::write(&file, fs::read_to_string(&file).unwrap().replace("/srv/order.json", template.to_str().unwrap())).unwrap();
+    for file in ["state.json"]
+        .iter()
+        .chain(plans)
+        .map(|file| folder.path().join(file))
+    {
+        fs::write(
+            &file,
+            fs::read_to_string(&file)
+                .unwrap()
+                .replace("/srv/order.json", template.to_str().unwrap()),
+        )
+        .unwrap();
     }
     let output = chaos_in(folder.path(), &[&["plan", "check"], plans].concat());
     assert!(output.status.success(), "{}", text(&output));
 
-    let resume = "hunt --feed orders=order.json --flow orders:swallowing-bug --resume . -- python service.py swallowing bug";
+    let resume = "hunt --feed orders=order.json --flow orders:swallowing-bug --resume . -- python \
+                  service.py swallowing bug";
     let output = chaos_in(folder.path(), &Vec::from_iter(resume.split(' ')));
-    assert!(output.status.code() == Some(3) && text(&output).contains("cannot reach a container engine"), "{}", text(&output));
+    assert!(
+        output.status.code() == Some(3)
+            && text(&output).contains("cannot reach a container engine"),
+        "{}",
+        text(&output)
+    );
 }

@@ -1,6 +1,8 @@
-//! Every stored run gives the measurements that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it.
+//! Every stored run gives the measurements that `chaos report` of `0c850cb` gives for it, or of a
+//! later release that recorded it.
 //!
-//! Its explanations and its verdict may differ. A snapshot for each archive lists every verdict, cause, piece of advice and line of text that does.
+//! Its explanations and its verdict may differ. A snapshot for each archive lists every verdict,
+//! cause, piece of advice and line of text that does.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +11,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::{
-    CORRECTED, assert_stored, assert_superset, chaos_in, comparable, is_added, read_json, remove_added_checks, rewritten, runs_in, unpack,
+    CORRECTED, assert_stored, assert_superset, chaos_in, comparable, is_added, read_json,
+    remove_added_checks, rewritten, runs_in, unpack,
 };
 
 const THIRD_RELEASE: &str = "0cbd7b34";
@@ -18,36 +21,94 @@ const SIXTH_RELEASE: &str = "c5fd12c2";
 const SEVENTH_RELEASE: &str = "e4750a79";
 
 /// Text and its parts, which the reports show.
-const PROSE: [&str; 7] = ["summary", "explanation", "in_words", "remarks", "warnings", "breakdown", "waterfall/segments"];
+const PROSE: [&str; 7] = [
+    "summary",
+    "explanation",
+    "in_words",
+    "remarks",
+    "warnings",
+    "breakdown",
+    "waterfall/segments",
+];
 
 /// The fields of `run.json` that hold an explanation.
-const EXPLAINING: [&str; 9] = ["cause", "layer", "node", "advice", "held", "held_median", "changes", "wait_states", "limit/evidence"];
+const EXPLAINING: [&str; 9] = [
+    "cause",
+    "layer",
+    "node",
+    "advice",
+    "held",
+    "held_median",
+    "changes",
+    "wait_states",
+    "limit/evidence",
+];
 
 /// The fields that today's rules decide.
-const JUDGING: [&str; 6] = ["verdict", "reasons", "reason_codes", "checks", "problems", "bugs"];
+const JUDGING: [&str; 6] = [
+    "verdict",
+    "reasons",
+    "reason_codes",
+    "checks",
+    "problems",
+    "bugs",
+];
 
 /// The files that repeat those fields.
-const EXPLAINING_FILES: [&str; 8] =
-    ["exit-code", "summary.txt", "details.txt", "report.md", "junit.xml", "incidents.csv", "group-incidents.csv", "group-pauses.csv"];
+const EXPLAINING_FILES: [&str; 8] = [
+    "exit-code",
+    "summary.txt",
+    "details.txt",
+    "report.md",
+    "junit.xml",
+    "incidents.csv",
+    "group-incidents.csv",
+    "group-pauses.csv",
+];
 
-/// The fourth release named a limit of a healthy broker on loopback, from one connection's padding and from waiting requests.
+/// The fourth release named a limit of a healthy broker on loopback, from one connection's padding
+/// and from waiting requests.
 const WITH_UNPROVEN_LIMIT: &str = "5fcbe246/bench/";
 
-/// In the trials, writes were rejected for 9 s, and the release ended that outage with a kill after 6 s. In the last run, it blamed the
-/// step that ended the rejections for the stalls that they had left.
-const WITH_CORRECTED_OUTAGES: [&str; 3] =
-    ["bd2a6543/hunt/trials/2/", "bd2a6543/hunt/trials/3/", "0c850cb/recordings/blind/causes/first-batch-overtaken/"];
-const OUTAGES: [&str; 6] = ["incidents", "longest_outage_ms", "metrics", "outages", "outside_steps", "layers"];
+/// In the trials, writes were rejected for 9 s, and the release ended that outage with a kill after
+/// 6 s. In the last run, it blamed the step that ended the rejections for the stalls that they had
+/// left.
+const WITH_CORRECTED_OUTAGES: [&str; 3] = [
+    "bd2a6543/hunt/trials/2/",
+    "bd2a6543/hunt/trials/3/",
+    "0c850cb/recordings/blind/causes/first-batch-overtaken/",
+];
+const OUTAGES: [&str; 6] = [
+    "incidents",
+    "longest_outage_ms",
+    "metrics",
+    "outages",
+    "outside_steps",
+    "layers",
+];
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
-    [THIRD_RELEASE, "5fcbe246", FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE].into_iter().find(|release| name.starts_with(release))
+    [
+        THIRD_RELEASE,
+        "5fcbe246",
+        FIFTH_RELEASE,
+        SIXTH_RELEASE,
+        SEVENTH_RELEASE,
+    ]
+    .into_iter()
+    .find(|release| name.starts_with(release))
 }
 
 /// Also without the number of cases.
 fn without_added_cases(junit: &str) -> String {
-    let lines = junit.split_inclusive('\n').filter(|line| !(is_added(line) && line.trim_end().ends_with("/>")));
-    regex::Regex::new(r#" tests="\d+""#).unwrap().replace_all(&String::from_iter(lines), "").into_owned()
+    let lines = junit
+        .split_inclusive('\n')
+        .filter(|line| !(is_added(line) && line.trim_end().ends_with("/>")));
+    regex::Regex::new(r#" tests="\d+""#)
+        .unwrap()
+        .replace_all(&String::from_iter(lines), "")
+        .into_owned()
 }
 
 /// How the explanations differ from the stored ones, run by run.
@@ -65,32 +126,55 @@ impl Differences {
             self.lines.push(heading);
         }
         // The reports of one run share many lines.
-        if self.of_run.insert(line.replace(|one: char| !one.is_alphanumeric(), "")) {
+        if self
+            .of_run
+            .insert(line.replace(|one: char| !one.is_alphanumeric(), ""))
+        {
             self.lines.push(line);
         }
     }
 
     fn of_json(&mut self, name: &str, path: &str, stored: &Value, found: &Value) {
         let key = path.rsplit('/').next().unwrap();
-        let brief = |value: &Value| match key {
-            "advice" if value.is_array() => Value::from_iter(value.as_array().unwrap().iter().map(|advice| advice["setting"].clone())),
-            "checks" | "problems" if value.is_array() => {
-                let is_notable = |entry: &&Value| entry["verdict"] != "PASS";
-                let entries = value.as_array().unwrap().iter().filter(is_notable);
-                Value::from_iter(entries.map(|entry| entry[if key == "checks" { "name" } else { "effect" }].clone()))
-            }
-            "changes" if value.is_array() => value.as_array().unwrap().len().into(),
-            _ => value.clone(),
-        };
+        let brief =
+            |value: &Value| match key {
+                "advice" if value.is_array() => Value::from_iter(
+                    value
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .map(|advice| advice["setting"].clone()),
+                ),
+                "checks" | "problems" if value.is_array() => {
+                    let is_notable = |entry: &&Value| entry["verdict"] != "PASS";
+                    let entries = value.as_array().unwrap().iter().filter(is_notable);
+                    Value::from_iter(entries.map(|entry| {
+                        entry[if key == "checks" { "name" } else { "effect" }].clone()
+                    }))
+                }
+                "changes" if value.is_array() => value.as_array().unwrap().len().into(),
+                _ => value.clone(),
+            };
         match (&brief(stored), &brief(found)) {
-            (stored, found) if stored == found || PROSE.iter().chain(&CORRECTED).any(|end| path.ends_with(&format!("/{end}"))) => {}
+            (stored, found)
+                if stored == found
+                    || PROSE
+                        .iter()
+                        .chain(&CORRECTED)
+                        .any(|end| path.ends_with(&format!("/{end}"))) => {}
             (Value::Object(stored), Value::Object(found)) => {
                 for (key, value) in stored {
-                    self.of_json(name, &format!("{path}/{key}"), value, found.get(key).unwrap_or(&Value::Null));
+                    self.of_json(
+                        name,
+                        &format!("{path}/{key}"),
+                        value,
+                        found.get(key).unwrap_or(&Value::Null),
+                    );
                 }
             }
             (Value::Array(stored), Value::Array(found))
-                if stored.len() == found.len() && !["advice", "checks", "problems"].contains(&key) =>
+                if stored.len() == found.len()
+                    && !["advice", "checks", "problems"].contains(&key) =>
             {
                 for at in 0..stored.len() {
                     self.of_json(name, &format!("{path}/{at}"), &stored[at], &found[at]);
@@ -105,21 +189,55 @@ impl Differences {
     /// Compares a file with the stored one.
     fn compare(&mut self, name: &str, stored: &Path, found: &[u8]) {
         let file = name.rsplit('/').next().unwrap();
-        let is_corrected = WITH_CORRECTED_OUTAGES.iter().any(|run| name.starts_with(run));
+        let is_corrected = WITH_CORRECTED_OUTAGES
+            .iter()
+            .any(|run| name.starts_with(run));
         if file.ends_with(".json") {
             let stored = read_json(stored);
             let mut found = serde_json::from_slice::<Value>(found).unwrap();
             remove_added_checks(&mut found);
-            let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) { &["load_test/limit"] } else { &[] };
+            let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) {
+                &["load_test/limit"]
+            } else {
+                &[]
+            };
             let outages: &[&str] = if is_corrected { &OUTAGES } else { &[] };
-            assert_superset(name, &stored, &found, &[&CORRECTED[..], &PROSE, &EXPLAINING, &JUDGING, limit, outages].concat());
+            assert_superset(
+                name,
+                &stored,
+                &found,
+                &[
+                    &CORRECTED[..],
+                    &PROSE,
+                    &EXPLAINING,
+                    &JUDGING,
+                    limit,
+                    outages,
+                ]
+                .concat(),
+            );
             self.of_json(name, "", &stored, &found);
         } else if EXPLAINING_FILES.contains(&file) || (is_corrected && file.ends_with(".csv")) {
-            let [stored, found] = comparable(&fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
-            let [stored, found] = [stored, found].map(|text| if file == "junit.xml" { without_added_cases(&text) } else { text });
+            let [stored, found] = comparable(
+                &fs::read_to_string(stored).unwrap(),
+                str::from_utf8(found).unwrap(),
+            );
+            let [stored, found] = [stored, found].map(|text| {
+                if file == "junit.xml" {
+                    without_added_cases(&text)
+                } else {
+                    text
+                }
+            });
             for (sign, text, other) in [('-', &stored, &found), ('+', &found, &stored)] {
-                let other = BTreeSet::from_iter(other.lines().map(|line| Vec::from_iter(line.split_whitespace())));
-                let own = text.lines().filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
+                let other = BTreeSet::from_iter(
+                    other
+                        .lines()
+                        .map(|line| Vec::from_iter(line.split_whitespace())),
+                );
+                let own = text
+                    .lines()
+                    .filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
                 for line in own {
                     self.add(name, format!("{sign} {line}"));
                 }
@@ -130,14 +248,20 @@ impl Differences {
     }
 
     fn assert_known(self, archive: &str, kind: &str) {
-        insta::assert_snapshot!(format!("{}_{kind}", archive.replace(['/', '.'], "_")), self.lines.join("\n"));
+        insta::assert_snapshot!(
+            format!("{}_{kind}", archive.replace(['/', '.'], "_")),
+            self.lines.join("\n")
+        );
     }
 }
 
 /// Compares each report of each of an archive's `count` runs with the stored one.
 fn assert_reports(archive: &str, count: usize) {
     let folder = unpack(archive);
-    let reports = unpack(&format!("{}/reports", later_release(archive).unwrap_or("0c850cb")));
+    let reports = unpack(&format!(
+        "{}/reports",
+        later_release(archive).unwrap_or("0c850cb")
+    ));
     let runs = runs_in(folder.path());
     assert_eq!(runs.len(), count, "runs in {archive}");
     let mut differences = Differences::default();
@@ -145,15 +269,23 @@ fn assert_reports(archive: &str, count: usize) {
         let name = Path::new(archive).join(&run);
         let run = folder.path().join(run);
         let mut assert_file = |file: &str, found: &[u8]| {
-            differences.compare(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
+            differences.compare(
+                &name.join(file).display().to_string(),
+                &reports.path().join(&name).join(file),
+                found,
+            );
         };
         let mut assert_printed = |file: &str, flags: &[&str]| {
             let output = chaos_in(&run, &[&["report", "."], flags].concat());
             let note = String::from_utf8_lossy(&output.stderr);
-            let is_known = note.lines().count() == 1 && note.starts_with("note: the run.json in . has the verdict");
+            let is_known = note.lines().count() == 1
+                && note.starts_with("note: the run.json in . has the verdict");
             assert!(note.is_empty() || is_known, "{}: {note}", name.display());
             assert_file(file, &output.stdout);
-            assert_file("exit-code", format!("{}\n", output.status.code().unwrap()).as_bytes());
+            assert_file(
+                "exit-code",
+                format!("{}\n", output.status.code().unwrap()).as_bytes(),
+            );
         };
         assert_printed("run.json", &["--json", "--junit", "junit.xml"]);
         assert_printed("summary.txt", &[]);
@@ -166,21 +298,35 @@ fn assert_reports(archive: &str, count: usize) {
     differences.assert_known(archive, "reports");
 }
 
-/// Writes the events of an archive's runs into new directories, which must get the data files that the live runs wrote.
+/// Writes the events of an archive's runs into new directories, which must get the data files that
+/// the live runs wrote.
 fn assert_files(archive: &str) {
     let folder = unpack(archive);
     let mut differences = Differences::default();
     for run in runs_in(folder.path()) {
         let stored = folder.path().join(&run);
         let new = rewritten(&stored);
-        let paths = fs::read_dir(&stored).unwrap().map(|entry| entry.unwrap().path());
-        let is_data = |path: &PathBuf| path.extension().is_some_and(|end| end == "csv" || end == "hlog" || end == "json");
+        let paths = fs::read_dir(&stored)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        let is_data = |path: &PathBuf| {
+            path.extension()
+                .is_some_and(|end| end == "csv" || end == "hlog" || end == "json")
+        };
         let paths: BTreeSet<PathBuf> = paths.filter(is_data).collect();
-        assert!(paths.contains(&stored.join("run.json")) && paths.contains(&stored.join("steps.csv")), "{paths:?}");
+        assert!(
+            paths.contains(&stored.join("run.json")) && paths.contains(&stored.join("steps.csv")),
+            "{paths:?}"
+        );
         for path in paths {
             let file = path.file_name().unwrap();
-            let name = Path::new(archive).join(&run).join(file).display().to_string();
-            let found = fs::read(new.path().join(file)).unwrap_or_else(|error| panic!("{name} is not written: {error}"));
+            let name = Path::new(archive)
+                .join(&run)
+                .join(file)
+                .display()
+                .to_string();
+            let found = fs::read(new.path().join(file))
+                .unwrap_or_else(|error| panic!("{name} is not written: {error}"));
             differences.compare(&name, &path, &found);
         }
     }
@@ -298,7 +444,14 @@ fn a_benchmark_and_a_run_with_histories_of_the_fourth_release() {
         assert_reports(archive, count);
         assert_files(archive);
     }
-    assert!(chaos_in(unpack("5fcbe246/bench").path(), &["plan", "check", "plan.toml"]).status.success());
+    assert!(
+        chaos_in(
+            unpack("5fcbe246/bench").path(),
+            &["plan", "check", "plan.toml"]
+        )
+        .status
+        .success()
+    );
 }
 
 #[test]
@@ -308,7 +461,14 @@ fn a_benchmark_and_a_hunt_of_the_fifth_release() {
         assert_reports(&archive, count);
         assert_files(&archive);
     }
-    assert!(chaos_in(unpack("bd2a6543/bench").path(), &["plan", "check", "plan.toml"]).status.success());
+    assert!(
+        chaos_in(
+            unpack("bd2a6543/bench").path(),
+            &["plan", "check", "plan.toml"]
+        )
+        .status
+        .success()
+    );
 }
 
 #[test]
@@ -319,23 +479,46 @@ fn a_benchmark_of_the_sixth_release() {
 
 #[test]
 fn runs_of_the_seventh_release() {
-    for (name, count) in [("bench", 1), ("unconfined", 1), ("comparison", 4), ("suite", 1), ("hunt", 4)] {
+    for (name, count) in [
+        ("bench", 1),
+        ("unconfined", 1),
+        ("comparison", 4),
+        ("suite", 1),
+        ("hunt", 4),
+    ] {
         let archive = format!("{SEVENTH_RELEASE}/{name}");
         assert_reports(&archive, count);
         assert_files(&archive);
     }
-    for (archive, plan) in [("e4750a79/bench", "plan.toml"), ("e4750a79/hunt", "unconfirmed-1.toml")] {
-        assert!(chaos_in(unpack(archive).path(), &["plan", "check", plan]).status.success());
+    for (archive, plan) in [
+        ("e4750a79/bench", "plan.toml"),
+        ("e4750a79/hunt", "unconfirmed-1.toml"),
+    ] {
+        assert!(
+            chaos_in(unpack(archive).path(), &["plan", "check", plan])
+                .status
+                .success()
+        );
     }
 }
 
 /// docs/upgrading.md relies on this. The names are those in the application's script.
 #[test]
 fn a_report_names_the_real_topics_and_group_that_an_application_of_the_seventh_release_used() {
-    let output = chaos_in(unpack("e4750a79/unconfined").path(), &["report", ".", "--details"]);
+    let output = chaos_in(
+        unpack("e4750a79/unconfined").path(),
+        &["report", ".", "--details"],
+    );
     let printed = crate::program::text(&output);
-    for resource in ["the topic \"orders\"", "the topic \"invoices\"", "the group \"billing\""] {
-        assert!(printed.contains(&format!("`app` used {resource}, which is not the run's")), "{printed}");
+    for resource in [
+        "the topic \"orders\"",
+        "the topic \"invoices\"",
+        "the group \"billing\"",
+    ] {
+        assert!(
+            printed.contains(&format!("`app` used {resource}, which is not the run's")),
+            "{printed}"
+        );
     }
 }
 
@@ -343,13 +526,29 @@ fn a_report_names_the_real_topics_and_group_that_an_application_of_the_seventh_r
 fn the_secrets_that_the_sixth_release_stored_are_in_no_report() {
     let run = unpack("c5fd12c2/secrets");
     let read = |name: &str| fs::read_to_string(run.path().join(name)).unwrap();
-    assert!(["madeup-python", "madeup-go", "madeup-node", "madeup-check"].iter().all(|secret| read("run.json").contains(secret)));
-    let printed = [&["--junit", "junit.xml"][..], &["--json"], &["--details"], &["--markdown"]].map(|flags| {
+    assert!(
+        ["madeup-python", "madeup-go", "madeup-node", "madeup-check"]
+            .iter()
+            .all(|secret| read("run.json").contains(secret))
+    );
+    let printed = [
+        &["--junit", "junit.xml"][..],
+        &["--json"],
+        &["--details"],
+        &["--markdown"],
+    ]
+    .map(|flags| {
         let output = chaos_in(run.path(), &[&["report", "."], flags].concat());
         assert_eq!(output.status.code(), Some(1));
         crate::program::text(&output)
     });
-    for text in printed.into_iter().chain(["report.html", "junit.xml"].map(read)) {
-        assert!(!text.contains("madeup") && text.replace('\\', "").contains("map[password:********]"), "{text}");
+    for text in printed
+        .into_iter()
+        .chain(["report.html", "junit.xml"].map(read))
+    {
+        assert!(
+            !text.contains("madeup") && text.replace('\\', "").contains("map[password:********]"),
+            "{text}"
+        );
     }
 }

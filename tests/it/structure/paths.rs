@@ -13,20 +13,25 @@ pub(super) fn paths_of(code: &str, at_top: bool) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for head in heads {
         for (start, _) in code.match_indices(head) {
-            if code[..start].ends_with(|before: char| before.is_alphanumeric() || before == '_' || before == ':' || before == '$') {
+            if code[..start].ends_with(|before: char| {
+                before.is_alphanumeric() || before == '_' || before == ':' || before == '$'
+            }) {
                 continue;
             }
             let mut paths = Vec::new();
             expand(&code[start + head.len()..], "", &mut paths);
             // In a top-level file, `super::name` counts as a module only if it is in the table.
-            paths.retain(|path| head != "super::" || ALLOWED.iter().any(|(name, _)| is_below(path, name)));
+            paths.retain(|path| {
+                head != "super::" || ALLOWED.iter().any(|(name, _)| is_below(path, name))
+            });
             found.extend(paths);
         }
     }
     found
 }
 
-/// Expands one `a::b::{c, d::e}` at the start of `text` into full paths, and returns the remaining text.
+/// Expands one `a::b::{c, d::e}` at the start of `text` into full paths, and returns the remaining
+/// text.
 pub(super) fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) -> &'a str {
     let text = text.trim_start();
     if let Some(mut group) = text.strip_prefix('{') {
@@ -43,17 +48,24 @@ pub(super) fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) ->
             }
         }
     }
-    let end = text.find(|character: char| !(character.is_alphanumeric() || character == '_')).unwrap_or(text.len());
+    let end = text
+        .find(|character: char| !(character.is_alphanumeric() || character == '_'))
+        .unwrap_or(text.len());
     let path = [prefix, &text[..end]].concat();
     let mut rest = &text[end..];
     if let Some(more) = rest.strip_prefix("::") {
-        if more.trim_start().starts_with(|next: char| next.is_alphanumeric() || next == '_' || next == '{') {
+        if more
+            .trim_start()
+            .starts_with(|next: char| next.is_alphanumeric() || next == '_' || next == '{')
+        {
             return expand(more, &[&path, "::"].concat(), into);
         }
         rest = more.trim_start_matches('*');
     }
     if let Some(alias) = rest.trim_start().strip_prefix("as ") {
-        rest = alias.trim_start().trim_start_matches(|character: char| character.is_alphanumeric() || character == '_');
+        rest = alias
+            .trim_start()
+            .trim_start_matches(|character: char| character.is_alphanumeric() || character == '_');
     }
     into.push(path);
     rest
@@ -76,16 +88,22 @@ pub(super) fn code_of(text: &str) -> String {
     code
 }
 
-/// Length in bytes of the comment or literal at the start of `rest`, or 0 for code. `before` distinguishes a raw string from a name.
+/// Length in bytes of the comment or literal at the start of `rest`, or 0 for code. `before`
+/// distinguishes a raw string from a name.
 fn literal_or_comment(rest: &str, before: &str) -> usize {
-    let until = |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
+    let until = |end: &str, from: usize| {
+        rest[from..]
+            .find(end)
+            .map_or(rest.len(), |at| from + at + end.len())
+    };
     if rest.starts_with("//") {
         return until("\n", 0);
     }
     if rest.starts_with("/*") {
         return until("*/", 2);
     }
-    let in_name = before.ends_with(|character: char| character.is_alphanumeric() || character == '_');
+    let in_name =
+        before.ends_with(|character: char| character.is_alphanumeric() || character == '_');
     if let Some(raw) = rest.strip_prefix('r')
         && !in_name
     {
@@ -118,7 +136,9 @@ fn string_bytes(rest: &str) -> usize {
 fn character_bytes(rest: &str) -> usize {
     let mut characters = rest.char_indices();
     match (characters.next(), characters.next()) {
-        (Some((_, '\\')), Some((_, escape))) => rest[1 + escape.len_utf8()..].find('\'').map_or(0, |at| at + escape.len_utf8() + 3),
+        (Some((_, '\\')), Some((_, escape))) => rest[1 + escape.len_utf8()..]
+            .find('\'')
+            .map_or(0, |at| at + escape.len_utf8() + 3),
         (Some(_), Some((at, '\''))) => at + 2,
         _ => 0,
     }

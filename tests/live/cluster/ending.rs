@@ -25,7 +25,10 @@ fn port_stealing_options(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions 
             *stolen = Some(TcpListener::bind(("127.0.0.1", ports[0])).unwrap());
         }
     };
-    UpOptions { progress: Arc::new(progress), ..up_options() }
+    UpOptions {
+        progress: Arc::new(progress),
+        ..up_options()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,23 +38,55 @@ async fn a_node_that_exits_during_startup_is_reported_with_its_last_output() {
     spec.config.insert("num.io.threads".into(), "many".into());
     let run = run_id("broken");
     let folder = tempfile::tempdir().unwrap();
-    let options = UpOptions { logs_on_failure: Some(folder.path().to_owned()), ..up_options() };
-    let error = DockerCluster::create(&spec, &run, &options).await.unwrap_err();
-    assert!(matches!(error, ClusterError::NodeEnded { node: BrokerId(1), .. }), "{error}");
+    let options = UpOptions {
+        logs_on_failure: Some(folder.path().to_owned()),
+        ..up_options()
+    };
+    let error = DockerCluster::create(&spec, &run, &options)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(
+            error,
+            ClusterError::NodeEnded {
+                node: BrokerId(1),
+                ..
+            }
+        ),
+        "{error}"
+    );
     assert!(error.to_string().contains("num.io.threads"), "{error}");
     let log = folder.path().join("broker-1.log");
-    assert!(std::fs::read_to_string(&log).unwrap().contains("num.io.threads"));
-    assert_eq!(std::os::unix::fs::MetadataExt::mode(&log.metadata().unwrap()) & 0o777, 0o600);
+    assert!(
+        std::fs::read_to_string(&log)
+            .unwrap()
+            .contains("num.io.threads")
+    );
+    assert_eq!(
+        std::os::unix::fs::MetadataExt::mode(&log.metadata().unwrap()) & 0o777,
+        0o600
+    );
     assert_nothing_left(run.as_str()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_image_is_reported_with_the_command_that_builds_it() {
     let _turn = support::turn(1).await;
-    let options = UpOptions { pull_within: Duration::from_secs(5), ..up_options() };
-    let error = DockerCluster::create(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options).await.unwrap_err();
-    assert!(matches!(error, ClusterError::ImageMissing { .. }), "{error}");
-    assert!(error.to_string().contains("chaos setup --kafka 0.0.1"), "{error}");
+    let options = UpOptions {
+        pull_within: Duration::from_secs(5),
+        ..up_options()
+    };
+    let error = DockerCluster::create(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(error, ClusterError::ImageMissing { .. }),
+        "{error}"
+    );
+    assert!(
+        error.to_string().contains("chaos setup --kafka 0.0.1"),
+        "{error}"
+    );
 }
 
 /// The ID of the run that a process is starting, once its first container exists.
@@ -59,7 +94,9 @@ pub(crate) async fn run_owned_by(pid: u32) -> String {
     let daemon = Daemon::connect().await.unwrap();
     for _ in 0..1_200 {
         let runs = inventory::all(&daemon).await.unwrap();
-        let mut owned = runs.into_iter().filter(|(_, objects)| objects.owner().is_some_and(|owner| owner.pid == pid));
+        let mut owned = runs
+            .into_iter()
+            .filter(|(_, objects)| objects.owner().is_some_and(|owner| owner.pid == pid));
         if let Some((run, _)) = owned.find(|(_, objects)| !objects.containers.is_empty()) {
             return run;
         }
@@ -75,7 +112,10 @@ mod full {
     async fn a_signal_while_starting_leaves_nothing() {
         let _turn = support::turn(1).await;
         for name in ["INT", "TERM"] {
-            let child = chaos(&["cluster", "up", "--kafka", KAFKA]).stdout(Stdio::null()).spawn().unwrap();
+            let child = chaos(&["cluster", "up", "--kafka", KAFKA])
+                .stdout(Stdio::null())
+                .spawn()
+                .unwrap();
             let run = run_owned_by(child.id()).await;
             signal(&child, name);
             let output = child.wait_with_output().unwrap();
@@ -89,9 +129,22 @@ mod full {
         let _turn = support::turn(1).await;
         for network in [NetworkMode::Bridge, NetworkMode::Host] {
             let stolen = Arc::new(Mutex::new(None));
-            let spec = ClusterConfig { network, ..cluster_spec(KAFKA, ONE_NODE) };
-            let cluster = DockerCluster::create(&spec, &run_id("port"), &port_stealing_options(&stolen)).await.unwrap();
-            let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
+            let spec = ClusterConfig {
+                network,
+                ..cluster_spec(KAFKA, ONE_NODE)
+            };
+            let cluster =
+                DockerCluster::create(&spec, &run_id("port"), &port_stealing_options(&stolen))
+                    .await
+                    .unwrap();
+            let taken = stolen
+                .lock()
+                .unwrap()
+                .as_ref()
+                .unwrap()
+                .local_addr()
+                .unwrap()
+                .port();
             assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
             down(&cluster).await;
         }
@@ -115,10 +168,15 @@ mod full {
                     notify.notify_one();
                 }
             };
-            let options = UpOptions { progress: Arc::new(progress), ..up_options() };
+            let options = UpOptions {
+                progress: Arc::new(progress),
+                ..up_options()
+            };
             tokio::select! {
                 () = reached.notified() => {}
-                ended = DockerCluster::create(&spec, &run, &options) => panic!("the start skipped a stage: {ended:?}"),
+                ended = DockerCluster::create(&spec, &run, &options) => panic!(
+                    "the start skipped a stage: {ended:?}"
+                ),
             }
             assert_nothing_left(run.as_str()).await;
         }

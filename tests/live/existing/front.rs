@@ -1,4 +1,5 @@
-//! A proxy in front of one broker's plaintext listener. It imitates another Kafka-compatible service, or adds latency.
+//! A proxy in front of one broker's plaintext listener. It imitates another Kafka-compatible
+//! service, or adds latency.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use tokio::task::JoinHandle;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Service {
-    /// The supported APIs, each with its highest version. If empty, all of the broker's APIs are supported.
+    /// The supported APIs, each with its highest version. If empty, all of the broker's APIs are
+    /// supported.
     pub(crate) apis: &'static [(ApiKey, i16)],
     /// Added to each response, and once more to the first one.
     pub(crate) delay: Duration,
@@ -25,16 +27,21 @@ impl Service {
         if self.apis.is_empty() {
             Some(i16::MAX)
         } else {
-            self.apis.iter().find(|(key, _)| *key as i16 == api).map(|(_, highest)| *highest)
+            self.apis
+                .iter()
+                .find(|(key, _)| *key as i16 == api)
+                .map(|(_, highest)| *highest)
         }
     }
 
     fn capped(&self, mut frame: Bytes, version: i16) -> Bytes {
         let mut capped = BytesMut::from(&frame.split_to(4)[..]);
         let mut response = ApiVersionsResponse::decode(&mut frame, version).unwrap();
-        response
-            .api_keys
-            .retain_mut(|api| self.highest(api.api_key).map(|highest| api.max_version = api.max_version.min(highest)).is_some());
+        response.api_keys.retain_mut(|api| {
+            self.highest(api.api_key)
+                .map(|highest| api.max_version = api.max_version.min(highest))
+                .is_some()
+        });
         response.encode(&mut capped, version).unwrap();
         capped.freeze()
     }
@@ -79,7 +86,8 @@ async fn write(stream: &mut TcpStream, frame: &[u8]) -> std::io::Result<()> {
     stream.write_all(&framed).await
 }
 
-/// Like a broker, it handles one request at a time, and closes the connection of a request that it does not support.
+/// Like a broker, it handles one request at a time, and closes the connection of a request that it
+/// does not support.
 async fn forward(mut client: TcpStream, broker: HostPort, service: Service) -> std::io::Result<()> {
     let mut broker = TcpStream::connect(broker.to_string()).await?;
     tokio::time::sleep(service.delay).await;
@@ -95,6 +103,14 @@ async fn forward(mut client: TcpStream, broker: HostPort, service: Service) -> s
         write(&mut broker, &request).await?;
         let response = read(&mut broker).await?;
         tokio::time::sleep(service.delay).await;
-        write(&mut client, &if is_versions { service.capped(response, version) } else { response }).await?;
+        write(
+            &mut client,
+            &if is_versions {
+                service.capped(response, version)
+            } else {
+                response
+            },
+        )
+        .await?;
     }
 }

@@ -1,4 +1,5 @@
-//! A client for any API and version. It uses only the codec crate, so it shares no code with `chaos`.
+//! A client for any API and version. It uses only the codec crate, so it shares no code with
+//! `chaos`.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -34,18 +35,31 @@ impl RawClient {
 
     /// `None`: the connection was closed.
     pub(crate) fn exchange(&mut self, request: &[u8]) -> Option<Bytes> {
-        self.0.write_all(&[&(request.len() as u32).to_be_bytes(), request].concat()).ok()?;
+        self.0
+            .write_all(&[&(request.len() as u32).to_be_bytes(), request].concat())
+            .ok()?;
         let mut length = [0; 4];
         self.0.read_exact(&mut length).ok()?;
         let mut response = vec![0; u32::from_be_bytes(length) as usize];
-        self.0.read_exact(&mut response).ok().map(|()| response.into())
+        self.0
+            .read_exact(&mut response)
+            .ok()
+            .map(|()| response.into())
     }
 
     pub(crate) fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         let mut frame = Vec::new();
         let what = format!("version {version} of API {}", R::KEY);
-        let header = message!(RequestHeader, request_api_key: R::KEY, request_api_version: version, client_id: Some(name("raw")));
-        header.encode(&mut frame, R::header_version(version)).and_then(|()| request.encode(&mut frame, version)).expect(&what);
+        let header = message!(
+            RequestHeader,
+            request_api_key: R::KEY,
+            request_api_version: version,
+            client_id: Some(name("raw"))
+        );
+        header
+            .encode(&mut frame, R::header_version(version))
+            .and_then(|()| request.encode(&mut frame, version))
+            .expect(&what);
         let mut response = self.exchange(&frame).expect(&what);
         ResponseHeader::decode(&mut response, R::Response::header_version(version)).expect(&what);
         R::Response::decode(&mut response, version).expect(&what)

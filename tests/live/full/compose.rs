@@ -36,7 +36,14 @@ volumes:
 "#;
 
 fn docker(arguments: &[&str]) -> String {
-    String::from_utf8(Command::new("docker").args(arguments).output().unwrap().stdout).unwrap()
+    String::from_utf8(
+        Command::new("docker")
+            .args(arguments)
+            .output()
+            .unwrap()
+            .stdout,
+    )
+    .unwrap()
 }
 
 #[tokio::test]
@@ -46,26 +53,47 @@ async fn a_compose_service_is_killed_and_removed_and_the_users_volume_stays() {
     let file = folder.path().join("compose.yaml");
     fs::write(&file, COMPOSE.replace("IMAGE", "chaos-java-client:4.3.0")).unwrap();
     let plan = format!(
-        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = '2s', recovery = '12s' }}\n\
-         topic = [{{ name = 'orders', partitions = 1, replication = 1 }}, {{ name = 'copies', partitions = 1, replication = 1 }}]\n\
-         producers = [{{ name = 'feed', topics = ['orders'], rate = '10/s', record = {{ template = '{{id}}' }} }}]\n\
-         apps = [{{ name = 'app', compose = {{ file = {file:?}, service = 'relay', with = ['cache'] }}, listen = 9092 }}]\n\
-         flow = [{{ from = 'orders', to = 'copies' }}]\nstep = [{{ at = '0s', restart = {{ member = 'app/0', how = 'kill' }} }}]\n"
+        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = '2s', \
+         recovery = '12s' }}\ntopic = [{{ name = 'orders', partitions = 1, replication = 1 }}, {{ \
+         name = 'copies', partitions = 1, replication = 1 }}]\nproducers = [{{ name = 'feed', \
+         topics = ['orders'], rate = '10/s', record = {{ template = '{{id}}' }} }}]\napps = [{{ \
+         name = 'app', compose = {{ file = {file:?}, service = 'relay', with = ['cache'] }}, \
+         listen = 9092 }}]\nflow = [{{ from = 'orders', to = 'copies' }}]\nstep = [{{ at = '0s', \
+         restart = {{ member = 'app/0', how = 'kill' }} }}]\n"
     );
     docker(&["volume", "create", "chaos-test-precious"]);
     let results = run_text_once(&plan, &["--allow-exec"]);
-    assert_eq!(docker(&["volume", "rm", "chaos-test-precious"]).trim(), "chaos-test-precious");
+    assert_eq!(
+        docker(&["volume", "rm", "chaos-test-precious"]).trim(),
+        "chaos-test-precious"
+    );
     let run = &results.run;
     let flow = &results.run["flows"][0];
-    assert!(run["steps"].as_array().unwrap().iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
+    assert!(
+        run["steps"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|step| step["outcome"] == "done"),
+        "{}",
+        results.stdout
+    );
     assert_eq!(
-        json!([app(run, "app")["exits"][0]["code"], flow["verdict"], flow["delivered"]]),
+        json!([
+            app(run, "app")["exits"][0]["code"],
+            flow["verdict"],
+            flow["delivered"]
+        ]),
         json!([137, "PASS", flow["inputs"]]),
         "{flow}"
     );
     let own = format!("name={}", run["run_id"].as_str().unwrap());
     for kind in [&["ps", "--all"][..], &["network", "ls"], &["volume", "ls"]] {
-        assert_eq!(docker(&[kind, &["--quiet", "--filter", &own]].concat()), "", "{kind:?}");
+        assert_eq!(
+            docker(&[kind, &["--quiet", "--filter", &own]].concat()),
+            "",
+            "{kind:?}"
+        );
     }
 }
 
@@ -111,7 +139,11 @@ impl OwnProject {
     fn compose(&self, arguments: &[&str]) -> bool {
         let run = |program: &[&str]| {
             let mut command = Command::new(program[0]);
-            command.args(&program[1..]).args(["--project-name", "chaos-test-own"]).args(arguments).current_dir(&self.0);
+            command
+                .args(&program[1..])
+                .args(["--project-name", "chaos-test-own"])
+                .args(arguments)
+                .current_dir(&self.0);
             command.output().is_ok_and(|output| output.status.success())
         };
         run(&["docker", "compose"]) || run(&["docker-compose"])
@@ -131,19 +163,31 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     let file = |name: &str| own.0.path().join(name);
     let plan = |more: &str| {
         let text = format!(
-            "name = 'ordinary'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = '2s', recovery = '0s' }}\n\
-             apps = [{{ name = 'app', compose = {{ service = 'billing', with = ['db', 'migrate']{more} }} }}]\n"
+            "name = 'ordinary'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = \
+             '2s', recovery = '0s' }}\napps = [{{ name = 'app', compose = {{ service = 'billing', \
+             with = ['db', 'migrate']{more} }} }}]\n"
         );
         fs::write(file("plan.toml"), text).unwrap();
     };
     fs::write(file("compose.yaml"), ORDINARY).unwrap();
-    fs::write(file("compose.override.yaml"), "services: { billing: { environment: { MODE: overridden } } }").unwrap();
+    fs::write(
+        file("compose.override.yaml"),
+        "services: { billing: { environment: { MODE: overridden } } }",
+    )
+    .unwrap();
     fs::write(file(".env"), "CHAOS_TEST_TOKEN=pencil-in-a-secret").unwrap();
     plan("");
     let assert_refused = |expected: &str| {
         for mode in ["--dry-run", "--allow-exec"] {
-            let refused = chaos(&["run", "plan.toml", mode]).current_dir(&own.0).output().unwrap();
-            assert!(refused.status.code() == Some(3) && text(&refused).contains(expected), "{}", text(&refused));
+            let refused = chaos(&["run", "plan.toml", mode])
+                .current_dir(&own.0)
+                .output()
+                .unwrap();
+            assert!(
+                refused.status.code() == Some(3) && text(&refused).contains(expected),
+                "{}",
+                text(&refused)
+            );
         }
     };
     assert_refused("add `private-mounts = [\"./data\"]`");
@@ -156,10 +200,19 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     let before = unused_volumes().await;
     let results = run_once(&file("plan.toml"), &["--allow-exec"]);
     let has_none_left = |now: &String| now.lines().all(|volume| before.contains(volume));
-    assert!(has_none_left(&support::eventually(unused_volumes, has_none_left).await), "the image's anonymous volumes are left");
+    assert!(
+        has_none_left(&support::eventually(unused_volumes, has_none_left).await),
+        "the image's anonymous volumes are left"
+    );
     let log = results.text("apps/app-0.log");
-    assert!(log.contains("found: overridden price=$5started\n") && log.contains("migrated\n"), "{log}");
-    assert_eq!(fs::read_to_string(file("data/starts")).unwrap(), "started\n");
+    assert!(
+        log.contains("found: overridden price=$5started\n") && log.contains("migrated\n"),
+        "{log}"
+    );
+    assert_eq!(
+        fs::read_to_string(file("data/starts")).unwrap(),
+        "started\n"
+    );
 }
 
 const SECURED: &str = r#"
@@ -199,11 +252,19 @@ async fn other_services_get_the_applications_security_and_their_exit_is_reported
     let file = folder.path().join("compose.yaml");
     fs::write(&file, SECURED).unwrap();
     let plan = format!(
-        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '1s', steady = '2s', recovery = '0s' }}\n\
-         [[apps]]\nname = 'app'\ncompose = {{ file = {file:?}, service = 'billing', with = ['secured', 'plain', 'fragile'] }}\n\
-         security = {{ protocol = 'SASL_SSL' }}\nstart-within = '5s'\ngrace = '1s'\n"
+        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '1s', steady = '2s', \
+         recovery = '0s' }}\n[[apps]]\nname = 'app'\ncompose = {{ file = {file:?}, service = \
+         'billing', with = ['secured', 'plain', 'fragile'] }}\nsecurity = {{ protocol = \
+         'SASL_SSL' }}\nstart-within = '5s'\ngrace = '1s'\n"
     );
     let results = run_text_once(&plan, &["--allow-exec"]);
-    let exits = results.run["warnings"].as_array().unwrap().iter().filter(|warning| warning.as_str().unwrap().contains("exited"));
-    assert_eq!(Vec::from_iter(exits), ["`app`: the service `fragile` exited with code 7: cannot use ********"]);
+    let exits = results.run["warnings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|warning| warning.as_str().unwrap().contains("exited"));
+    assert_eq!(
+        Vec::from_iter(exits),
+        ["`app`: the service `fragile` exited with code 7: cannot use ********"]
+    );
 }

@@ -1,4 +1,5 @@
-//! Flows against the programs' own records. They need `examples/build confluent-kafka spring streams connect`.
+//! Flows against the programs' own records. They need
+//! `examples/build confluent-kafka spring streams connect`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +17,14 @@ pub(super) fn path(relative: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
 }
 
-const KINDS: [&str; 6] = ["commit_first", "queued", "swallowing", "unflushed", "inserting", "looping"];
+const KINDS: [&str; 6] = [
+    "commit_first",
+    "queued",
+    "swallowing",
+    "unflushed",
+    "inserting",
+    "looping",
+];
 
 const PLANTED: &str = r#"
 name = "planted"
@@ -39,24 +47,37 @@ step = [
 "#;
 
 fn planted_plan(directory: &Path) -> String {
-    let topic = |name: &str| format!("[[topic]]\nname = '{name}'\npartitions = 1\nreplication = 1\n");
+    let topic =
+        |name: &str| format!("[[topic]]\nname = '{name}'\npartitions = 1\nreplication = 1\n");
     let mut plan = PLANTED.to_owned() + &["orders", "fragile", "rejected"].map(topic).concat();
     let python = path("examples/out/confluent-kafka/bin/python");
     let service = path("tests/data/flows/service.py");
-    for (kind, variant) in KINDS.into_iter().flat_map(|kind| [(kind, "bug"), (kind, "fixed")]) {
+    for (kind, variant) in KINDS
+        .into_iter()
+        .flat_map(|kind| [(kind, "bug"), (kind, "fixed")])
+    {
         let name = format!("{kind}-{variant}");
         plan += &topic(&name);
-        plan +=
-            &format!("[[apps]]\nname = '{name}'\ncommand = [{python:?}, {service:?}, '{kind}', '{variant}']\ndirectory = {directory:?}\n");
+        plan += &format!(
+            "[[apps]]\nname = '{name}'\ncommand = [{python:?}, {service:?}, '{kind}', \
+             '{variant}']\ndirectory = {directory:?}\n"
+        );
         let keys = match kind {
-            "commit_first" | "queued" => format!("from = 'orders'\ncommand = ['cat', '{name}.txt']"),
+            "commit_first" | "queued" => {
+                format!("from = 'orders'\ncommand = ['cat', '{name}.txt']")
+            }
             "inserting" => {
-                format!("from = 'orders'\ncommand = ['sqlite3', '{name}.db', 'SELECT id FROM orders']\nguarantee = 'exactly-once'")
+                format!(
+                    "from = 'orders'\ncommand = ['sqlite3', '{name}.db', 'SELECT id FROM \
+                     orders']\nguarantee = 'exactly-once'"
+                )
             }
             "looping" => format!("from = 'fragile'\nto = '{name}'\ndead-letter = 'rejected'"),
             _ => format!("from = 'orders'\nto = '{name}'"),
         };
-        plan += &format!("[[flow]]\nname = '{name}'\napp = '{name}'\ndirectory = {directory:?}\n{keys}\n");
+        plan += &format!(
+            "[[flow]]\nname = '{name}'\napp = '{name}'\ndirectory = {directory:?}\n{keys}\n"
+        );
     }
     plan
 }
@@ -67,13 +88,21 @@ fn flow<'a>(run: &'a Value, name: &str) -> &'a Value {
 
 /// The IDs after this word in an application's output.
 fn logged(results: &Results, name: &str, word: &str) -> Vec<String> {
-    results.text(&format!("apps/{name}-0.log")).lines().filter_map(|line| line.strip_prefix(word)).map(str::to_owned).collect()
+    results
+        .text(&format!("apps/{name}-0.log"))
+        .lines()
+        .filter_map(|line| line.strip_prefix(word))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[tokio::test]
 async fn outputs_behind_an_open_transaction_are_lag_unless_they_were_aborted() {
     let _turn = support::turn(1).await;
-    let command = [path("examples/out/confluent-kafka/bin/python"), path("tests/data/flows/held.py")];
+    let command = [
+        path("examples/out/confluent-kafka/bin/python"),
+        path("tests/data/flows/held.py"),
+    ];
     let plan = format!(
         r#"
 name = "held"
@@ -86,10 +115,16 @@ flow = [{{ name = "held", from = "orders", to = "invoices" }}]
 "#
     );
     let results = run_text_once(&plan, &["--allow-exec"]);
-    let [visible, aborted, hidden] = ["visible", "aborted", "hidden"].map(|word| logged(&results, "held", word).len());
+    let [visible, aborted, hidden] =
+        ["visible", "aborted", "hidden"].map(|word| logged(&results, "held", word).len());
     let flow = flow(&results.run, "held");
     assert!(hidden > 10, "{}", results.stdout);
-    assert_eq!(json!([flow["delivered"], flow["missing"], flow["unread"]]), json!([visible, aborted, hidden]), "{}", results.stdout);
+    assert_eq!(
+        json!([flow["delivered"], flow["missing"], flow["unread"]]),
+        json!([visible, aborted, hidden]),
+        "{}",
+        results.stdout
+    );
 }
 
 #[tokio::test]
@@ -97,35 +132,65 @@ async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() 
     let _turn = support::alone().await;
     for seed in ["1", "2", "3"] {
         let folder = tempfile::tempdir().unwrap();
-        let results = run_text_once(&planted_plan(folder.path()), &["--allow-exec", "--seed", seed]);
+        let results = run_text_once(
+            &planted_plan(folder.path()),
+            &["--allow-exec", "--seed", seed],
+        );
         let run = &results.run;
         for kind in KINDS {
             let bug = format!("{kind}-bug");
             let twin = format!("{kind}-fixed");
             let fixed = flow(run, &twin);
             assert_eq!(
-                json!([app(run, &twin)["verdict"], fixed["verdict"], fixed["delivered"]]),
+                json!([
+                    app(run, &twin)["verdict"],
+                    fixed["verdict"],
+                    fixed["delivered"]
+                ]),
                 json!(["PASS", "PASS", fixed["inputs"]]),
                 "{fixed}"
             );
             let received = logged(&results, &bug, "got ");
             let got = BTreeSet::from_iter(received.iter().cloned());
             let file = fs::read_to_string(folder.path().join(format!("{bug}.txt")));
-            let wrote: BTreeSet<String> =
-                file.iter().flat_map(|text| text.lines()).map(str::to_owned).chain(logged(&results, &bug, "wrote ")).collect();
+            let wrote: BTreeSet<String> = file
+                .iter()
+                .flat_map(|text| text.lines())
+                .map(str::to_owned)
+                .chain(logged(&results, &bug, "wrote "))
+                .collect();
             let found = flow(run, &bug);
             let (count, truth, verdict) = match kind {
                 "inserting" => ("duplicated", received.len() - got.len(), "FAIL"),
-                "looping" => ("unread", found["inputs"].as_u64().unwrap() as usize - wrote.len(), "HANG"),
+                "looping" => (
+                    "unread",
+                    found["inputs"].as_u64().unwrap() as usize - wrote.len(),
+                    "HANG",
+                ),
                 _ => ("missing", got.difference(&wrote).count(), "FAIL"),
             };
-            support::progress(&format!("seed {seed}, {kind}: {} {count}, and {truth} by the program's own record", found[count]));
+            support::progress(&format!(
+                "seed {seed}, {kind}: {} {count}, and {truth} by the program's own record",
+                found[count]
+            ));
             assert!(truth > 0, "{bug} showed no bug");
-            assert_eq!(json!([found[count], app(run, &bug)["verdict"]]), json!([truth, verdict]), "{found}");
-            for example in
-                found["findings"].as_array().unwrap().iter().filter(|of| of["kind"] == "missing").map(|of| &of["examples"][0]["id"])
+            assert_eq!(
+                json!([found[count], app(run, &bug)["verdict"]]),
+                json!([truth, verdict]),
+                "{found}"
+            );
+            for example in found["findings"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter(|of| of["kind"] == "missing")
+                .map(|of| &of["examples"][0]["id"])
             {
-                assert!(got.contains(example.as_str().unwrap()) && !wrote.contains(example.as_str().unwrap()), "{found}");
+                assert!(
+                    got.contains(example.as_str().unwrap())
+                        && !wrote.contains(example.as_str().unwrap()),
+                    "{found}"
+                );
             }
         }
     }
@@ -135,10 +200,18 @@ async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() 
 async fn the_examples_keep_their_flows() {
     let _turn = support::alone().await;
     for name in ["spring", "streams", "connect"] {
-        let results = run_once(&path(&format!("examples/{name}/plan.toml")), &["--allow-exec"]);
+        let results = run_once(
+            &path(&format!("examples/{name}/plan.toml")),
+            &["--allow-exec"],
+        );
         let flow = &results.run["flows"][0];
         support::progress(flow["summary"].as_str().unwrap());
-        assert_eq!(json!([results.run["apps"][0]["verdict"], flow["delivered"]]), json!(["PASS", flow["inputs"]]), "{}", results.stdout);
+        assert_eq!(
+            json!([results.run["apps"][0]["verdict"], flow["delivered"]]),
+            json!(["PASS", flow["inputs"]]),
+            "{}",
+            results.stdout
+        );
     }
 }
 
@@ -149,18 +222,41 @@ async fn the_tutorial_finds_a_loss_and_fixes_it() {
     let own = folder.path().join("sqlite");
     fs::create_dir(&own).unwrap();
     for name in ["out", "order.json"] {
-        std::os::unix::fs::symlink(path(&format!("examples/{name}")), folder.path().join(name)).unwrap();
+        std::os::unix::fs::symlink(path(&format!("examples/{name}")), folder.path().join(name))
+            .unwrap();
     }
     fs::copy(path("examples/sqlite/plan.toml"), own.join("plan.toml")).unwrap();
     for (value, verdict) in [("True", "FAIL"), ("False", "PASS")] {
         let program = fs::read_to_string(path("examples/sqlite/store.py")).unwrap();
-        fs::write(own.join("store.py"), program.replace("\"enable.auto.commit\": True", &format!("\"enable.auto.commit\": {value}")))
-            .unwrap();
-        let run = run_once(&own.join("plan.toml"), &["--allow-exec"]).run.clone();
-        let rows = Command::new("sqlite3").arg(own.join("shop.db")).arg("SELECT count(*) FROM orders").output().unwrap().stdout;
+        fs::write(
+            own.join("store.py"),
+            program.replace(
+                "\"enable.auto.commit\": True",
+                &format!("\"enable.auto.commit\": {value}"),
+            ),
+        )
+        .unwrap();
+        let run = run_once(&own.join("plan.toml"), &["--allow-exec"])
+            .run
+            .clone();
+        let rows = Command::new("sqlite3")
+            .arg(own.join("shop.db"))
+            .arg("SELECT count(*) FROM orders")
+            .output()
+            .unwrap()
+            .stdout;
         let rows: u64 = String::from_utf8(rows).unwrap().trim().parse().unwrap();
         let expected = json!([verdict, run["totals"]["ok"].as_u64().unwrap() - rows]);
-        assert_eq!(json!([run["apps"][0]["verdict"], run["flows"][0]["missing"]]), expected, "{}", run["flows"]);
-        assert!(!run["reasons"].to_string().contains("filter"), "{}", run["reasons"]);
+        assert_eq!(
+            json!([run["apps"][0]["verdict"], run["flows"][0]["missing"]]),
+            expected,
+            "{}",
+            run["flows"]
+        );
+        assert!(
+            !run["reasons"].to_string().contains("filter"),
+            "{}",
+            run["reasons"]
+        );
     }
 }

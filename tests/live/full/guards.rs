@@ -1,4 +1,5 @@
-//! The guards of an existing cluster on real brokers, and the load of a `chaos` that is suspended or killed.
+//! The guards of an existing cluster on real brokers, and the load of a `chaos` that is suspended
+//! or killed.
 
 #[path = "../../support/guards/mod.rs"]
 mod matrix;
@@ -17,37 +18,83 @@ use crate::support::{self, TIMEOUT};
 impl Project {
     async fn for_guards(small_disk: Option<&'static str>) -> Self {
         let project = Self::with_dedicated_controller(small_disk).await;
-        let min_isr = ConfigChange { set: [("min.insync.replicas".to_owned(), "2".to_owned())].into(), unset: [].into() };
-        project.admin().alter_topic_configs(&"orders".into(), &min_isr).await.unwrap();
+        let min_isr = ConfigChange {
+            set: [("min.insync.replicas".to_owned(), "2".to_owned())].into(),
+            unset: [].into(),
+        };
+        project
+            .admin()
+            .alter_topic_configs(&"orders".into(), &min_isr)
+            .await
+            .unwrap();
         project.commit_start_of_orders(matrix::GROUP).await;
         project
     }
 
-    /// Waits until the cluster lists the live brokers of the state, and only those are in the ISR of `orders`.
+    /// Waits until the cluster lists the live brokers of the state, and only those are in the ISR
+    /// of `orders`.
     async fn check(&self, state: State) {
         let listeners = [0, 1, 2].map(|node| self.listener(node, "OPEN"));
         let counts = async || {
             let view = self.admin().metadata_of(&listeners[0], None).await.ok()?;
-            Some([view.brokers.len(), view.topic(&"orders".into())?.partitions[0].isr.len()])
+            Some([
+                view.brokers.len(),
+                view.topic(&"orders".into())?.partitions[0].isr.len(),
+            ])
         };
         let expected = Some([state.live().len(); 2]);
-        assert_eq!(support::eventually(counts, |counts| *counts == expected).await, expected, "{state:?}");
+        assert_eq!(
+            support::eventually(counts, |counts| *counts == expected).await,
+            expected,
+            "{state:?}"
+        );
         support::progress(&format!("guards: {state:?}"));
         let fault_options = &format!("--allow-faults --compose {}", self.name);
         let chaos = &|arguments: &str| self.chaos(arguments);
-        matrix::Cluster { state, listeners: &listeners, folder: self.folder.path(), fault_options, chaos }.check_every_command().await;
+        matrix::Cluster {
+            state,
+            listeners: &listeners,
+            folder: self.folder.path(),
+            fault_options,
+            chaos,
+        }
+        .check_every_command()
+        .await;
     }
 
     async fn until_in_sync(&self) {
-        assert!(support::eventually(async || self.is_in_sync().await, |is_in_sync| *is_in_sync).await);
+        assert!(
+            support::eventually(async || self.is_in_sync().await, |is_in_sync| *is_in_sync).await
+        );
     }
 
     /// The size of the topics of runs on the first broker.
     async fn written_bytes(&self) -> i64 {
-        let mut rpc = Rpc::connect(&self.listener(0, "OPEN"), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap();
-        let directories = rpc.call(&DescribeLogDirsRequest::default().with_topics(None), TIMEOUT).await.unwrap().results;
-        let topics = directories.iter().flat_map(|directory| &directory.topics).filter(|topic| topic.name.ends_with("-out"));
-        topics.flat_map(|topic| &topic.partitions).map(|partition| partition.partition_size).sum()
+        let mut rpc = Rpc::connect(
+            &self.listener(0, "OPEN"),
+            &"test".into(),
+            TIMEOUT,
+            &Clock::real(),
+            &Traffic::default(),
+        )
+        .await
+        .unwrap();
+        let directories = rpc
+            .call(
+                &DescribeLogDirsRequest::default().with_topics(None),
+                TIMEOUT,
+            )
+            .await
+            .unwrap()
+            .results;
+        let topics = directories
+            .iter()
+            .flat_map(|directory| &directory.topics)
+            .filter(|topic| topic.name.ends_with("-out"));
+        topics
+            .flat_map(|topic| &topic.partitions)
+            .map(|partition| partition.partition_size)
+            .sum()
     }
 }
 
@@ -79,12 +126,23 @@ async fn one_command_at_a_time_changes_the_brokers_and_undoes_its_fault_if_anoth
     let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
     let fault_options = &format!("--allow-faults --compose {}", project.name);
     let chaos = &|arguments: &str| project.chaos(arguments);
-    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    let cluster = matrix::Cluster {
+        state: State::Healthy,
+        listeners,
+        folder: project.folder.path(),
+        fault_options,
+        chaos,
+    };
     cluster.check_simultaneous_commands().await;
     cluster.check_beside_another_command().await;
     cluster.check_lease_from_another_machine().await;
     cluster
-        .check_failure_during_a_fault(&|is_running| _ = docker(&[if is_running { "start" } else { "kill" }, &project.container(1)]))
+        .check_failure_during_a_fault(&|is_running| {
+            _ = docker(&[
+                if is_running { "start" } else { "kill" },
+                &project.container(1),
+            ])
+        })
         .await;
 }
 
@@ -96,7 +154,13 @@ async fn an_application_reaches_only_the_existing_topics_that_the_user_names() {
     let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
     let fault_options = &format!("--allow-faults --compose {}", project.name);
     let chaos = &|arguments: &str| project.chaos(arguments);
-    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    let cluster = matrix::Cluster {
+        state: State::Healthy,
+        listeners,
+        folder: project.folder.path(),
+        fault_options,
+        chaos,
+    };
     cluster.check_applications_with_the_users_names().await;
     cluster.check_applications_with_an_existing_topic().await;
 }
@@ -108,7 +172,13 @@ async fn a_cluster_that_deletes_no_topics_is_not_locked_by_a_lease() {
     project.commit_start_of_orders(matrix::GROUP).await;
     let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
     let chaos = &|arguments: &str| project.chaos(arguments);
-    let cluster = matrix::Cluster { state: State::DeletionDisabled, listeners, folder: project.folder.path(), fault_options: "", chaos };
+    let cluster = matrix::Cluster {
+        state: State::DeletionDisabled,
+        listeners,
+        folder: project.folder.path(),
+        fault_options: "",
+        chaos,
+    };
     cluster.check_simultaneous_commands().await;
     cluster.check_lease_from_another_machine().await;
 }
@@ -121,7 +191,13 @@ async fn no_command_waits_for_its_terminal() {
     let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
     let fault_options = &format!("--allow-faults --compose {}", project.name);
     let chaos = &|arguments: &str| project.chaos(arguments);
-    let cluster = matrix::Cluster { state: State::Healthy, listeners, folder: project.folder.path(), fault_options, chaos };
+    let cluster = matrix::Cluster {
+        state: State::Healthy,
+        listeners,
+        folder: project.folder.path(),
+        fault_options,
+        chaos,
+    };
     cluster.check_stalled_terminal().await;
 }
 
@@ -144,12 +220,19 @@ async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
     const OBSERVED: Duration = Duration::from_secs(12);
     let _turn = support::alone().await;
     let project = Project::with_small_disk(1, Some("100m")).await;
-    let before = support::eventually(async || project.state().await, |state| state.len() == 2).await;
+    let before =
+        support::eventually(async || project.state().await, |state| state.len() == 2).await;
     let producer = |engine, topic| {
-        format!("[[producers]]\nname = 'g'\nengine = '{engine}'\ntopics = ['{topic}']\nrate = '500/s'\nrecord.size = '1 kB'\n")
+        format!(
+            "[[producers]]\nname = 'g'\nengine = '{engine}'\ntopics = ['{topic}']\nrate = \
+             '500/s'\nrecord.size = '1 kB'\n"
+        )
     };
     let member = |engine| {
-        let group = format!("[[consumer-groups]]\nname = 'copy'\nengine = '{engine}'\ntopics = ['in']\noutput = 'out'\nprocess = '50ms'\n");
+        let group = format!(
+            "[[consumer-groups]]\nname = 'copy'\nengine = '{engine}'\ntopics = ['in']\noutput = \
+             'out'\nprocess = '50ms'\n"
+        );
         producer("native", "in") + &group + "config.max.poll.records = 2\n"
     };
     let writers = [
@@ -163,14 +246,28 @@ async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
         (member("librdkafka"), " --workers 1"),
     ];
     let clock = Clock::real();
-    for (number, ((writer, options), signal)) in writers.iter().flat_map(|writer| [(writer, "STOP"), (writer, "KILL")]).enumerate() {
-        // 46 MB of the 52 MB above the reserve, so that the records of a suspension do not fit as well.
-        let head = "name = 'p'\nphases = { warmup = '0s', steady = '92s', recovery = '0s' }\n\
-                    topic = [{ name = 'in', partitions = 1, replication = 1, config.file.delete.delay.ms = 0 }, \
-                    { name = 'out', partitions = 1, replication = 1, config.file.delete.delay.ms = 0 }]\n";
+    for (number, ((writer, options), signal)) in writers
+        .iter()
+        .flat_map(|writer| [(writer, "STOP"), (writer, "KILL")])
+        .enumerate()
+    {
+        // 46 MB of the 52 MB above the reserve, so that the records of a suspension do not fit as
+        // well.
+        let head = "name = 'p'\nphases = { warmup = '0s', steady = '92s', recovery = '0s' \
+                    }\ntopic = [{ name = 'in', partitions = 1, replication = 1, \
+                    config.file.delete.delay.ms = 0 }, { name = 'out', partitions = 1, \
+                    replication = 1, config.file.delete.delay.ms = 0 }]\n";
         project.write("p.toml", &format!("{head}{writer}"));
         let mut running = project.spawn(&format!("run p.toml --out {number}{options}"));
-        assert!(support::eventually(async || project.written_bytes().await, |bytes| *bytes > 20_000).await > 20_000, "{writer}");
+        assert!(
+            support::eventually(
+                async || project.written_bytes().await,
+                |bytes| *bytes > 20_000
+            )
+            .await
+                > 20_000,
+            "{writer}"
+        );
         running.signal(signal);
         let signalled = clock.now();
         let mut bytes = 0;
@@ -182,20 +279,37 @@ async fn no_load_outlives_a_chaos_that_is_suspended_or_killed() {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        support::progress(&format!("guards: writer {} wrote for {wrote_for:.1?} after SIG{signal}", number / 2 + 1));
-        assert!(wrote_for < STOP_TIME, "{signal}{options}: {wrote_for:?}\n{writer}");
+        support::progress(&format!(
+            "guards: writer {} wrote for {wrote_for:.1?} after SIG{signal}",
+            number / 2 + 1
+        ));
+        assert!(
+            wrote_for < STOP_TIME,
+            "{signal}{options}: {wrote_for:?}\n{writer}"
+        );
         if signal == "STOP" {
             running.signal("CONT");
             assert_eq!(running.end().0.code(), Some(3), "{writer}");
-            let result = std::fs::read_to_string(project.folder.path().join(format!("{number}/run.json"))).unwrap();
-            assert!(running.stderr.contains("chaos was suspended for") && result.contains("chaos was suspended for"), "{writer}");
+            let result =
+                std::fs::read_to_string(project.folder.path().join(format!("{number}/run.json")))
+                    .unwrap();
+            assert!(
+                running.stderr.contains("chaos was suspended for")
+                    && result.contains("chaos was suspended for"),
+                "{writer}"
+            );
         } else {
             running.end();
             project.clean();
         }
         project.assert_state(&before).await;
         let free_kib = async || {
-            docker(&["exec", &project.container(0), "df", "-Pk", "/small"]).split_whitespace().nth_back(2).unwrap().parse::<u64>().unwrap()
+            docker(&["exec", &project.container(0), "df", "-Pk", "/small"])
+                .split_whitespace()
+                .nth_back(2)
+                .unwrap()
+                .parse::<u64>()
+                .unwrap()
         };
         support::eventually(free_kib, |free| *free > 100_000).await;
     }

@@ -1,4 +1,5 @@
-//! A rolling kill under load leaves no duplicates from an idempotent producer, as counted by the brokers' end offsets.
+//! A rolling kill under load leaves no duplicates from an idempotent producer, as counted by the
+//! brokers' end offsets.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,15 +25,25 @@ struct Counts {
     ok: AtomicU64,
     /// Batch retries by partition, node and error code: their count, and the first and last time.
     retried: Mutex<BTreeMap<String, (u64, Moment, Moment)>>,
-    /// A line for each unacknowledged batch: its partition, record count, send attempts and outcome.
+    /// A line for each unacknowledged batch: its partition, record count, send attempts and
+    /// outcome.
     lost: Mutex<Vec<String>>,
 }
 
 impl ClientObserver for Counts {
     fn event(&self, at: Moment, event: &ClientEvent) {
-        if let ClientEvent::BatchError { retried: true, partition, node, code, .. } = event {
+        if let ClientEvent::BatchError {
+            retried: true,
+            partition,
+            node,
+            code,
+            ..
+        } = event
+        {
             let mut retried = self.retried.lock().unwrap();
-            let (count, _, last) = retried.entry(format!("{partition} on {node}: {code}")).or_insert((0, at, at));
+            let (count, _, last) = retried
+                .entry(format!("{partition} on {node}: {code}"))
+                .or_insert((0, at, at));
             *count = *count + 1;
             *last = at;
         }
@@ -43,8 +54,15 @@ impl ClientObserver for Counts {
         if matches!(delivery.outcome, Outcome::Ok { .. }) {
             self.ok.fetch_add(records, Ordering::Relaxed);
         } else {
-            let BatchDelivery { partition, sends, outcome, .. } = delivery;
-            self.lost.lock().unwrap().push(format!("partition {partition}: {records} records, {sends} sends, {outcome:?}"));
+            let BatchDelivery {
+                partition,
+                sends,
+                outcome,
+                ..
+            } = delivery;
+            self.lost.lock().unwrap().push(format!(
+                "partition {partition}: {records} records, {sends} sends, {outcome:?}"
+            ));
         }
     }
 }
@@ -52,18 +70,41 @@ impl ClientObserver for Counts {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_kill_leaves_every_acknowledged_record_once() {
     let _turn = support::alone().await;
-    let cluster = DockerCluster::create(&cluster_spec(KAFKA, THREE_NODES), &run_id("nothing-twice"), &up_options()).await.unwrap();
+    let cluster = DockerCluster::create(
+        &cluster_spec(KAFKA, THREE_NODES),
+        &run_id("nothing-twice"),
+        &up_options(),
+    )
+    .await
+    .unwrap();
     let topic = TopicName::from("orders");
     let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
     let config = BTreeMap::from([("min.insync.replicas".to_owned(), "2".to_owned())]);
-    let placement = Placement::Counted { partitions: PARTITIONS, replication_factor: 3 };
-    admin.create_topics(&[NewTopic { name: topic.clone(), placement, config }]).await.unwrap();
+    let placement = Placement::Counted {
+        partitions: PARTITIONS,
+        replication_factor: 3,
+    };
+    admin
+        .create_topics(&[NewTopic {
+            name: topic.clone(),
+            placement,
+            config,
+        }])
+        .await
+        .unwrap();
 
     support::until_served(&cluster, &topic, PARTITIONS).await;
 
     let counts = Arc::new(Counts::default());
     let observer: Arc<dyn ClientObserver> = Arc::<Counts>::clone(&counts);
-    let producer = Producer::start(ProducerConfig::default(), cluster.bootstrap(), "twice", Clock::real(), 1, observer);
+    let producer = Producer::start(
+        ProducerConfig::default(),
+        cluster.bootstrap(),
+        "twice",
+        Clock::real(),
+        1,
+        observer,
+    );
     let load = tokio::spawn(send_until_closed(producer.clone(), topic.clone()));
     for node in [1, 2, 3].map(BrokerId) {
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -76,16 +117,29 @@ async fn a_rolling_kill_leaves_every_acknowledged_record_once() {
     producer.close(Duration::from_secs(60)).await;
 
     let ends = support::high_watermarks(&cluster, &topic, PARTITIONS).await;
-    assert_eq!(ends.len(), PARTITIONS as usize, "every partition has a leader");
-    let written = ends.values().map(|end| u64::try_from(*end).unwrap()).sum::<u64>();
+    assert_eq!(
+        ends.len(),
+        PARTITIONS as usize,
+        "every partition has a leader"
+    );
+    let written = ends
+        .values()
+        .map(|end| u64::try_from(*end).unwrap())
+        .sum::<u64>();
     let ok = counts.ok.load(Ordering::Relaxed);
     let lost = counts.lost.lock().unwrap().clone();
     let retried = counts.retried.lock().unwrap().clone();
     eprintln!("{ok} ok, {written} written, sent again: {retried:?}");
     assert!(!retried.is_empty(), "kills under load cut batches off");
     assert!(ok > 1_000, "{ok} ok");
-    assert_eq!(lost, [""; 0], "no record is lost: each is sent again until its delivery time is over");
-    assert_eq!(written, ok, "each acknowledged record is in the log once, and nothing else is");
+    assert_eq!(
+        lost, [""; 0],
+        "no record is lost: each is sent again until its delivery time is over"
+    );
+    assert_eq!(
+        written, ok,
+        "each acknowledged record is in the log once, and nothing else is"
+    );
     down(&cluster).await;
 }
 

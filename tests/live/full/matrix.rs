@@ -1,6 +1,8 @@
-//! The matrix: each condition of `tests/data/matrix` against every kind of client, graded without the steps that planted it.
+//! The matrix: each condition of `tests/data/matrix` against every kind of client, graded without
+//! the steps that planted it.
 //!
-//! `CHAOS_TEST_SCENARIOS='a b'` selects conditions. `CHAOS_MATRIX_RECORD=1` rewrites the recordings that `tests/it/matrix` replays.
+//! `CHAOS_TEST_SCENARIOS='a b'` selects conditions. `CHAOS_MATRIX_RECORD=1` rewrites the recordings
+//! that `tests/it/matrix` replays.
 
 #[path = "../../it/matrix/conditions.rs"]
 mod conditions;
@@ -45,21 +47,35 @@ async fn each_client_has_the_true_cause_or_the_true_observation_first() {
             wrong.push((condition.name, results));
         }
     }
-    let names: Vec<String> = wrong.iter().map(|(name, results)| format!("{name} in {}", results.folder.display())).collect();
+    let names: Vec<String> = wrong
+        .iter()
+        .map(|(name, results)| format!("{name} in {}", results.folder.display()))
+        .collect();
     assert!(names.is_empty(), "wrong cells: {names:#?}");
 }
 
 fn record(condition: &Condition, results: &Results) {
     let folder = tempfile::tempdir().unwrap();
-    let events = results.text("facts.jsonl").replace(results.run["plan_path"].as_str().unwrap(), "plan.toml");
+    let events = results
+        .text("facts.jsonl")
+        .replace(results.run["plan_path"].as_str().unwrap(), "plan.toml");
     fs::write(folder.path().join("facts.jsonl"), events).unwrap();
-    let history = std::io::read_to_string(GzDecoder::new(File::open(results.folder.join(HISTORY)).unwrap())).unwrap();
+    let history = std::io::read_to_string(GzDecoder::new(
+        File::open(results.folder.join(HISTORY)).unwrap(),
+    ))
+    .unwrap();
     let plain = HISTORY.strip_suffix(".gz").unwrap();
     fs::create_dir(folder.path().join("apps")).unwrap();
     fs::write(folder.path().join(plain), history).unwrap();
     let mut tar = Command::new("tar");
     // For JSON lines, these settings give a sixth less than the default.
     tar.env("XZ_OPT", "--lzma2=preset=9e,pb=0,lc=4,nice=273,dict=16MiB");
-    let output = tar.arg("-cJf").arg(condition.recording()).args(["facts.jsonl", plain]).current_dir(folder.path()).output().unwrap();
+    let output = tar
+        .arg("-cJf")
+        .arg(condition.recording())
+        .args(["facts.jsonl", plain])
+        .current_dir(folder.path())
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{}", text(&output));
 }

@@ -57,6 +57,10 @@ async fn trace_with_a_thousand_topics() {
 #[tokio::test]
 async fn documented_commands_that_start_brokers() {
     let _turn = support::alone().await;
-    let ran = examples::for_each(|example, folder| (example.rule() == Rule::Brokers).then(|| example.run(folder)).is_some());
+    let ran = examples::for_each(|example, folder| {
+        (example.rule() == Rule::Brokers)
+            .then(|| example.run(folder))
+            .is_some()
+    });
     assert!(ran > 0);
 }

@@ -25,10 +25,21 @@ async fn an_expired_broker_certificate_is_named() {
     assert_eq!(trace().0, Some(0));
     support::until("the certificate has expired", || trace().0 == Some(3)).await;
     let (_, diagnosis) = trace();
-    assert!(diagnosis.to_string().contains("is expired or not yet valid"), "{diagnosis:#}");
+    assert!(
+        diagnosis
+            .to_string()
+            .contains("is expired or not yet valid"),
+        "{diagnosis:#}"
+    );
     let settings = security::auth_failures::tls(&secured);
-    let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None).unwrap().named("late");
-    let admin = Admin::new(vec![secured.broker()], client, Clock::real()).with_retry_timeout(Duration::ZERO);
+    let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None)
+        .unwrap()
+        .named("late");
+    let admin = Admin::new(vec![secured.broker()], client, Clock::real())
+        .with_retry_timeout(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();
-    assert!(error.contains("presented a certificate that is expired or not yet valid"), "{error}");
+    assert!(
+        error.contains("presented a certificate that is expired or not yet valid"),
+        "{error}"
+    );
 }

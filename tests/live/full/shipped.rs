@@ -10,17 +10,41 @@ use crate::{losses, refresh, repeats, support};
 
 fn names() -> Vec<String> {
     let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("plans")).unwrap();
-    let mut names: Vec<_> = files.filter_map(|file| Some(file.unwrap().file_name().to_str()?.strip_suffix(".toml")?.to_owned())).collect();
+    let mut names: Vec<_> = files
+        .filter_map(|file| {
+            Some(
+                file.unwrap()
+                    .file_name()
+                    .to_str()?
+                    .strip_suffix(".toml")?
+                    .to_owned(),
+            )
+        })
+        .collect();
     names.sort();
     names
 }
 
 fn check(name: &str) {
-    // The plan judges the counts for which it has expectations, and an unmet expectation prevents a repeat.
-    let plan: toml::Table = std::fs::read_to_string(shipped(name)).unwrap().parse().unwrap();
-    let expected: Vec<&str> = plan["expect"].as_array().unwrap().iter().map(|expect| expect["metric"].as_str().unwrap()).collect();
-    let more: &[&str] = if name == "refresh-rate" { &["--request-log"] } else { &[] };
-    repeats::until_on_time(&expected, |_| checked(name, run_once(&shipped(name), more))).assert_passed();
+    // The plan judges the counts for which it has expectations, and an unmet expectation prevents a
+    // repeat.
+    let plan: toml::Table = std::fs::read_to_string(shipped(name))
+        .unwrap()
+        .parse()
+        .unwrap();
+    let expected: Vec<&str> = plan["expect"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|expect| expect["metric"].as_str().unwrap())
+        .collect();
+    let more: &[&str] = if name == "refresh-rate" {
+        &["--request-log"]
+    } else {
+        &[]
+    };
+    repeats::until_on_time(&expected, |_| checked(name, run_once(&shipped(name), more)))
+        .assert_passed();
 }
 
 fn checked(name: &str, results: Results) -> Results {
@@ -31,12 +55,23 @@ fn checked(name: &str, results: Results) -> Results {
         "disk-full" => losses::assert_stalled_by_a_full_disk(&results, 30e3, 30e3),
         "missing-topic" => {
             let test = &results.run["load_test"];
-            assert!(test["is_sustained"] == false && test["limit"].is_null() && !results.stdout.contains("Overload"), "{test}");
+            assert!(
+                test["is_sustained"] == false
+                    && test["limit"].is_null()
+                    && !results.stdout.contains("Overload"),
+                "{test}"
+            );
         }
         "partition-expansion" => refresh::assert_growth(&results),
         "refresh-rate" => {
             refresh::assert_refreshes(&results, 2e3);
-            assert!(results.rows("recovery.csv").iter().all(|row| row["outage_ms"] == "0"), "a run without steps reports no outage");
+            assert!(
+                results
+                    .rows("recovery.csv")
+                    .iter()
+                    .all(|row| row["outage_ms"] == "0"),
+                "a run without steps reports no outage"
+            );
         }
         _ => {}
     }
@@ -50,7 +85,12 @@ async fn every_shipped_plan_passes() {
     let mut failed = Vec::new();
     for (index, name) in names.iter().enumerate() {
         let passed = catch_unwind(|| check(name)).is_ok();
-        support::progress(&format!("plan {} of {}: {name} {}", index + 1, names.len(), if passed { "ok" } else { "FAILED" }));
+        support::progress(&format!(
+            "plan {} of {}: {name} {}",
+            index + 1,
+            names.len(),
+            if passed { "ok" } else { "FAILED" }
+        ));
         if !passed {
             failed.push(name);
         }

@@ -1,4 +1,5 @@
-//! A few rounds of `make torture`, in which `chaos` itself is killed, stopped, frozen or starved of CPU.
+//! A few rounds of `make torture`, in which `chaos` itself is killed, stopped, frozen or starved of
+//! CPU.
 
 use std::path::Path;
 
@@ -24,11 +25,23 @@ async fn faults_at_random_moments_lose_nothing_and_leave_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let work = folder.path().to_owned();
     let task = tokio::task::spawn_blocking(move || {
-        let setting = rounds::Setting { chaos: Path::new(env!("CARGO_BIN_EXE_chaos")), kafka: KAFKA, rounds: 6, seed: SEED, work: &work };
+        let setting = rounds::Setting {
+            chaos: Path::new(env!("CARGO_BIN_EXE_chaos")),
+            kafka: KAFKA,
+            rounds: 6,
+            seed: SEED,
+            work: &work,
+        };
         rounds::carry_out(&setting, &mut |outcome| eprintln!("  {}", outcome.line()))
     });
     let outcomes = task.await.unwrap().unwrap();
-    assert_eq!(outcomes.iter().map(|outcome| [outcome.command, outcome.blow, outcome.moment]).collect::<Vec<_>>(), ROUNDS);
+    assert_eq!(
+        outcomes
+            .iter()
+            .map(|outcome| [outcome.command, outcome.blow, outcome.moment])
+            .collect::<Vec<_>>(),
+        ROUNDS
+    );
     for outcome in outcomes {
         assert_eq!(outcome.problems, [""; 0], "{}", outcome.line());
     }

@@ -1,4 +1,5 @@
-//! ZooKeeper mode on Kafka 3.9: steps, the layers from znodes, and `chaos trace`. `shipped` runs the controller failover.
+//! ZooKeeper mode on Kafka 3.9: steps, the layers from znodes, and `chaos trace`. `shipped` runs
+//! the controller failover.
 
 use std::process::Command;
 
@@ -62,14 +63,32 @@ const STEPS: [&str; 14] = [
 
 /// Traces the cluster until its first finding has this cause, or it is healthy.
 async fn traced(kept: &KeptCluster, cause: Option<&str>) -> Value {
-    let joined = |nodes: &[i32], port| nodes.iter().map(|node| kept.listener(*node, port).to_string()).collect::<Vec<_>>().join(",");
+    let joined = |nodes: &[i32], port| {
+        nodes
+            .iter()
+            .map(|node| kept.listener(*node, port).to_string())
+            .collect::<Vec<_>>()
+            .join(",")
+    };
     let bootstrap = joined(&[1, 2], "9094/tcp");
     let zookeeper = joined(&[3, 4, 5], "9093/tcp");
     let trace = async || {
-        let output = chaos(&["trace", "--bootstrap", &bootstrap, "--zookeeper", &zookeeper, "--json"]).output().unwrap();
+        let output = chaos(&[
+            "trace",
+            "--bootstrap",
+            &bootstrap,
+            "--zookeeper",
+            &zookeeper,
+            "--json",
+        ])
+        .output()
+        .unwrap();
         serde_json::from_slice::<Value>(&output.stdout).unwrap()
     };
-    let is_expected = |json: &Value| json["findings"][0]["cause"].as_str() == cause && (cause.is_some() || json["outcome"] == "healthy");
+    let is_expected = |json: &Value| {
+        json["findings"][0]["cause"].as_str() == cause
+            && (cause.is_some() || json["outcome"] == "healthy")
+    };
     let json = support::eventually(trace, is_expected).await;
     assert!(is_expected(&json), "expected {cause:?}: {json:#}");
     json
@@ -81,19 +100,38 @@ fn is_recognised_as_an_existing_cluster(kept: &KeptCluster) {
     std::fs::write(folder.path().join("p.toml"), crate::existing::plan("")).unwrap();
     let bootstrap = kept.listener(1, "9094/tcp").to_string();
     let mut command = chaos(&["run", "p.toml", "--bootstrap", &bootstrap, "--out", "out"]);
-    let output = command.current_dir(&folder).env("XDG_STATE_HOME", folder.path()).output().unwrap();
+    let output = command
+        .current_dir(&folder)
+        .env("XDG_STATE_HOME", folder.path())
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
-    let plan: toml::Table = crate::results::run_json(&folder.path().join("out"))["plan_text"].as_str().unwrap().parse().unwrap();
+    let plan: toml::Table = crate::results::run_json(&folder.path().join("out"))["plan_text"]
+        .as_str()
+        .unwrap()
+        .parse()
+        .unwrap();
     let config = &plan["existing"]["config"];
     assert_eq!(
-        [&config["chaos:metadata"], &config["zookeeper.session.timeout.ms"]].map(toml::Value::as_str),
+        [
+            &config["chaos:metadata"],
+            &config["zookeeper.session.timeout.ms"]
+        ]
+        .map(toml::Value::as_str),
         [Some("zookeeper"), Some("8000")]
     );
     assert!(config.get("zookeeper.connect").is_none(), "{config}");
 }
 
 fn kill(kept: &KeptCluster, node: i64) {
-    assert!(Command::new("docker").args(["kill", &format!("chaos-{}-{node}", kept.0)]).output().unwrap().status.success());
+    assert!(
+        Command::new("docker")
+            .args(["kill", &format!("chaos-{}-{node}", kept.0)])
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,18 +143,45 @@ async fn steps_layers_and_trace() {
         assert_eq!(row["outcome"], "done", "{row:?}");
     }
     let records = results.events(&["controller_record"]);
-    for change in ["config", "topic_removed", "topic_made", "partition_made", "broker_changed", "broker_registered", "controller_elected"] {
-        assert!(records.iter().any(|record| record["change"] == change), "no {change} in {records:#?}");
+    for change in [
+        "config",
+        "topic_removed",
+        "topic_made",
+        "partition_made",
+        "broker_changed",
+        "broker_registered",
+        "controller_elected",
+    ] {
+        assert!(
+            records.iter().any(|record| record["change"] == change),
+            "no {change} in {records:#?}"
+        );
     }
-    let causes: Vec<&Value> = results.run["incidents"].as_array().unwrap().iter().map(|incident| &incident["cause"]).collect();
-    assert!(causes.contains(&&Value::from("session_timeout")), "{causes:?}");
+    let causes: Vec<&Value> = results.run["incidents"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|incident| &incident["cause"])
+        .collect();
+    assert!(
+        causes.contains(&&Value::from("session_timeout")),
+        "{causes:?}"
+    );
 
     is_recognised_as_an_existing_cluster(&kept);
 
-    let controller = traced(&kept, None).await["zookeeper"]["controller"].as_i64().unwrap();
+    let controller = traced(&kept, None).await["zookeeper"]["controller"]
+        .as_i64()
+        .unwrap();
     kill(&kept, controller);
-    assert_eq!(traced(&kept, Some("undetected")).await["findings"][0]["nodes"][0], controller);
-    assert_eq!(traced(&kept, Some("down")).await["zookeeper"]["controller"], 3 - controller);
+    assert_eq!(
+        traced(&kept, Some("undetected")).await["findings"][0]["nodes"][0],
+        controller
+    );
+    assert_eq!(
+        traced(&kept, Some("down")).await["zookeeper"]["controller"],
+        3 - controller
+    );
     for server in [3, 4] {
         kill(&kept, server);
     }

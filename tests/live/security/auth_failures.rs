@@ -10,7 +10,9 @@ use kafka_chaos::kafka::admin::Admin;
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings};
+use kafka_chaos::kafka::net::security::{
+    ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings,
+};
 use kafka_chaos::kafka::wire::headers::Headers;
 use kafka_protocol::protocol::StrBytes;
 use tokio::net::TcpStream;
@@ -21,7 +23,12 @@ use super::secured::SecuredCluster;
 async fn admin_error(security: &Security, broker: &HostPort) -> String {
     let clock = Clock::real();
     let began = clock.now();
-    let admin = Admin::new(vec![broker.clone()], security.named("stranger"), clock.clone()).with_call_timeout(Duration::from_secs(10));
+    let admin = Admin::new(
+        vec![broker.clone()],
+        security.named("stranger"),
+        clock.clone(),
+    )
+    .with_call_timeout(Duration::from_secs(10));
     let error = admin.describe_cluster().await.unwrap_err().to_string();
     eprintln!("  {error}");
     assert!(clock.now().since(began) < Duration::from_secs(9), "{error}");
@@ -30,7 +37,11 @@ async fn admin_error(security: &Security, broker: &HostPort) -> String {
 
 pub(crate) fn tls(secured: &SecuredCluster) -> TlsSettings {
     let parts = secured.parts();
-    TlsSettings { authorities: parts.authority.unwrap(), client: parts.certificate, verifies_host: true }
+    TlsSettings {
+        authorities: parts.authority.unwrap(),
+        client: parts.certificate,
+        verifies_host: true,
+    }
 }
 
 /// Failures of mutual TLS.
@@ -38,21 +49,67 @@ pub(super) async fn assert_certificate_errors(secured: &SecuredCluster) {
     let broker = secured.broker();
     let valid = tls(secured);
     let security = |settings: &TlsSettings| Security::new(Some(settings), None).unwrap();
-    let without = admin_error(&security(&TlsSettings { client: None, ..valid.clone() }), &broker).await;
-    assert!(without.contains("rejected the TLS connection with alert CertificateRequired: a client certificate is required"), "{without}");
+    let without = admin_error(
+        &security(&TlsSettings {
+            client: None,
+            ..valid.clone()
+        }),
+        &broker,
+    )
+    .await;
+    assert!(
+        without.contains(
+            "rejected the TLS connection with alert CertificateRequired: a client certificate is \
+             required"
+        ),
+        "{without}"
+    );
     let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let stranger = TlsSettings { authorities: own.cert.pem(), ..valid.clone() };
-    assert!(admin_error(&security(&stranger), &broker).await.ends_with("is not signed by a trusted CA"));
-    let unknown = ClientCertificate { chain: own.cert.pem(), key: Secret::new(own.signing_key.serialize_pem()) };
-    let unknown = admin_error(&security(&TlsSettings { client: Some(unknown), ..valid.clone() }), &broker).await;
-    assert!(unknown.contains("the client certificate was not accepted"), "{unknown}");
+    let stranger = TlsSettings {
+        authorities: own.cert.pem(),
+        ..valid.clone()
+    };
+    assert!(
+        admin_error(&security(&stranger), &broker)
+            .await
+            .ends_with("is not signed by a trusted CA")
+    );
+    let unknown = ClientCertificate {
+        chain: own.cert.pem(),
+        key: Secret::new(own.signing_key.serialize_pem()),
+    };
+    let unknown = admin_error(
+        &security(&TlsSettings {
+            client: Some(unknown),
+            ..valid.clone()
+        }),
+        &broker,
+    )
+    .await;
+    assert!(
+        unknown.contains("the client certificate was not accepted"),
+        "{unknown}"
+    );
 
-    let stream = TcpStream::connect((&*broker.host, broker.port)).await.unwrap();
-    let elsewhere = security(&valid).secure(stream, "broker.example", &StrBytes::from_static_str("test")).await.unwrap_err().to_string();
-    assert!(elsewhere.contains("does not match the host name") && elsewhere.contains("127.0.0.1"), "{elsewhere}");
-    let plain = Admin::new(vec![broker.clone()], "plain", Clock::real()).with_retry_timeout(Duration::ZERO);
+    let stream = TcpStream::connect((&*broker.host, broker.port))
+        .await
+        .unwrap();
+    let elsewhere = security(&valid)
+        .secure(stream, "broker.example", &StrBytes::from_static_str("test"))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        elsewhere.contains("does not match the host name") && elsewhere.contains("127.0.0.1"),
+        "{elsewhere}"
+    );
+    let plain =
+        Admin::new(vec![broker.clone()], "plain", Clock::real()).with_retry_timeout(Duration::ZERO);
     let plain = plain.describe_cluster().await.unwrap_err().to_string();
-    assert!(plain.contains("TLS") || plain.contains("closed the connection"), "{plain}");
+    assert!(
+        plain.contains("TLS") || plain.contains("closed the connection"),
+        "{plain}"
+    );
 }
 
 /// Failures of SASL without TLS.
@@ -60,19 +117,55 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
     let broker = secured.broker();
     let valid = secured.parts().credentials.unwrap();
     let security = |credentials: Credentials| Security::new(None, Some(credentials)).unwrap();
-    let wrong = security(Credentials { password: Secret::new("wrong-pencil"), ..valid.clone() });
+    let wrong = security(Credentials {
+        password: Secret::new("wrong-pencil"),
+        ..valid.clone()
+    });
     let error = admin_error(&wrong, &broker).await;
-    assert!(error.ends_with("rejected the credentials: Authentication failed: Invalid username or password"), "{error}");
-    assert_send_fails(&wrong, &broker, "Authentication failed: Invalid username or password").await;
-    let other = security(Credentials { mechanism: Mechanism::ScramSha256, ..valid });
-    assert!(admin_error(&other, &broker).await.ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN"));
+    assert!(
+        error.ends_with(
+            "rejected the credentials: Authentication failed: Invalid username or password"
+        ),
+        "{error}"
+    );
+    assert_send_fails(
+        &wrong,
+        &broker,
+        "Authentication failed: Invalid username or password",
+    )
+    .await;
+    let other = security(Credentials {
+        mechanism: Mechanism::ScramSha256,
+        ..valid
+    });
+    assert!(
+        admin_error(&other, &broker)
+            .await
+            .ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN")
+    );
     let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let in_tls = Security::new(Some(&TlsSettings { authorities: own.cert.pem(), client: None, verifies_host: true }), None).unwrap();
-    let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real()).with_retry_timeout(Duration::ZERO);
+    let in_tls = Security::new(
+        Some(&TlsSettings {
+            authorities: own.cert.pem(),
+            client: None,
+            verifies_host: true,
+        }),
+        None,
+    )
+    .unwrap();
+    let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real())
+        .with_retry_timeout(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();
-    assert!(error.contains("during the TLS handshake (the listener may not use TLS)"), "{error}");
+    assert!(
+        error.contains("during the TLS handshake (the listener may not use TLS)"),
+        "{error}"
+    );
     let (code, diagnosis) = secured.trace(None, false);
-    assert_eq!(code, Some(3), "a client that does not log in: {diagnosis:#}");
+    assert_eq!(
+        code,
+        Some(3),
+        "a client that does not log in: {diagnosis:#}"
+    );
 }
 
 /// Failures of SASL over TLS.
@@ -80,16 +173,32 @@ pub(super) async fn assert_sasl_ssl_errors(secured: &SecuredCluster) {
     let broker = secured.broker();
     let valid = secured.parts().credentials.unwrap();
     let mechanism = valid.mechanism.name();
-    let wrong = Credentials { password: Secret::new("wrong-pencil"), ..valid };
+    let wrong = Credentials {
+        password: Secret::new("wrong-pencil"),
+        ..valid
+    };
     let wrong = Security::new(Some(&tls(secured)), Some(wrong)).unwrap();
-    let expected = format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}");
-    assert!(admin_error(&wrong, &broker).await.ends_with(&format!("rejected the credentials: {expected}")));
+    let expected = format!(
+        "Authentication failed during authentication due to invalid credentials with SASL \
+         mechanism {mechanism}"
+    );
+    assert!(
+        admin_error(&wrong, &broker)
+            .await
+            .ends_with(&format!("rejected the credentials: {expected}"))
+    );
     assert_send_fails(&wrong, &broker, &expected).await;
-    let properties = secured.client_properties().replace(secured.parts().credentials.unwrap().password.expose(), "wrong-pencil");
+    let properties = secured.client_properties().replace(
+        secured.parts().credentials.unwrap().password.expose(),
+        "wrong-pencil",
+    );
     let (code, diagnosis) = secured.trace(Some(&properties), false);
     assert_eq!(code, Some(3), "{diagnosis:#}");
     let text = diagnosis.to_string();
-    assert!(text.contains(&expected) && !text.contains("wrong-pencil"), "{diagnosis:#}");
+    assert!(
+        text.contains(&expected) && !text.contains("wrong-pencil"),
+        "{diagnosis:#}"
+    );
 }
 
 #[derive(Debug)]
@@ -100,11 +209,19 @@ impl ClientObserver for NoopObserver {
     fn delivered(&self, _: Moment, _: &BatchDelivery<'_>) {}
 }
 
-/// Asserts that a rejected producer fails a send that waits for metadata long before `max.block.ms`.
+/// Asserts that a rejected producer fails a send that waits for metadata long before
+/// `max.block.ms`.
 async fn assert_send_fails(security: &Security, broker: &HostPort, expected: &str) {
     let clock = Clock::real();
     let config = ProducerConfig::from_properties(&BTreeMap::new()).unwrap();
-    let producer = Producer::start(config, vec![broker.clone()], security.named("stranger"), clock.clone(), 1, Arc::new(NoopObserver));
+    let producer = Producer::start(
+        config,
+        vec![broker.clone()],
+        security.named("stranger"),
+        clock.clone(),
+        1,
+        Arc::new(NoopObserver),
+    );
     let topic = TopicName::from("orders");
     let record = Record {
         topic: &topic,
@@ -118,7 +235,10 @@ async fn assert_send_fails(security: &Security, broker: &HostPort, expected: &st
     };
     let began = clock.now();
     let failure = producer.send(&record).await.unwrap_err();
-    assert_eq!((failure.kind.as_str(), failure.text.as_str()), ("SaslAuthenticationException", expected));
+    assert_eq!(
+        (failure.kind.as_str(), failure.text.as_str()),
+        ("SaslAuthenticationException", expected)
+    );
     assert!(clock.now().since(began) < Duration::from_secs(10));
     producer.close(Duration::ZERO).await;
 }

@@ -61,8 +61,15 @@ impl SecuredCluster {
         let security = security.to_owned();
         let config = config.to_owned();
         let checked = plan::read("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
-        let cluster = DockerCluster::create(&checked.plan.cluster, &run_id(test), &up_options()).await.unwrap();
-        Self { cluster: Arc::new(cluster), folder: tempfile::tempdir().unwrap(), security, config }
+        let cluster = DockerCluster::create(&checked.plan.cluster, &run_id(test), &up_options())
+            .await
+            .unwrap();
+        Self {
+            cluster: Arc::new(cluster),
+            folder: tempfile::tempdir().unwrap(),
+            security,
+            config,
+        }
     }
 
     /// Where the run with this recovery time writes its results.
@@ -73,9 +80,18 @@ impl SecuredCluster {
     /// Runs the plan on this cluster, with a recovery phase of this length.
     pub(crate) async fn run(&self, recovery: &str, stop: &Stop) -> Results {
         let clock = Clock::real();
-        let checked = plan::read("secured.toml", &plan_text(&self.security, &self.config, recovery)).unwrap();
+        let checked = plan::read(
+            "secured.toml",
+            &plan_text(&self.security, &self.config, recovery),
+        )
+        .unwrap();
         let out = self.out(recovery);
-        let mut options = RunOptions::new(&checked, Site::default(), Permissions::default(), Some(out.clone()));
+        let mut options = RunOptions::new(
+            &checked,
+            Site::default(),
+            Permissions::default(),
+            Some(out.clone()),
+        );
         options.lent = Some(Arc::clone(&self.cluster) as _);
         let screen = Screen::new(Style::Lines, false, clock.clone());
         let ended = run_at(&options, &screen, &clock, stop).await.unwrap();
@@ -93,20 +109,39 @@ impl SecuredCluster {
 
     /// Valid client properties, as Kafka's tools take with `--command-config`.
     pub(crate) fn client_properties(&self) -> String {
-        let AccessParts { authority, certificate, credentials } = self.parts();
-        let mut lines = vec![format!("security.protocol={}", self.cluster.access().clients.protocol())];
+        let AccessParts {
+            authority,
+            certificate,
+            credentials,
+        } = self.parts();
+        let mut lines = vec![format!(
+            "security.protocol={}",
+            self.cluster.access().clients.protocol()
+        )];
         if let Some(authority) = authority {
-            lines.extend(["ssl.truststore.type=PEM".to_owned(), format!("ssl.truststore.location={}", self.write("ca.pem", &authority))]);
+            lines.extend([
+                "ssl.truststore.type=PEM".to_owned(),
+                format!(
+                    "ssl.truststore.location={}",
+                    self.write("ca.pem", &authority)
+                ),
+            ]);
         }
         if let Some(certificate) = certificate {
             let both = format!("{}{}", certificate.key.expose(), certificate.chain);
-            lines.extend(["ssl.keystore.type=PEM".to_owned(), format!("ssl.keystore.location={}", self.write("client.pem", &both))]);
+            lines.extend([
+                "ssl.keystore.type=PEM".to_owned(),
+                format!("ssl.keystore.location={}", self.write("client.pem", &both)),
+            ]);
         }
         if let Some(credentials) = credentials {
             let user = &credentials.user;
             let password = credentials.password.expose();
             lines.push(format!("sasl.mechanism={}", credentials.mechanism.name()));
-            lines.push(format!("sasl.jaas.config=any.LoginModule required username=\"{user}\" password=\"{password}\";"));
+            lines.push(format!(
+                "sasl.jaas.config=any.LoginModule required username=\"{user}\" \
+                 password=\"{password}\";"
+            ));
         }
         lines.join("\n") + "\n"
     }
@@ -118,9 +153,18 @@ impl SecuredCluster {
     }
 
     /// The exit code and JSON output of `chaos trace` with these properties.
-    pub(crate) fn trace(&self, properties: Option<&str>, with_controllers: bool) -> (Option<i32>, Value) {
+    pub(crate) fn trace(
+        &self,
+        properties: Option<&str>,
+        with_controllers: bool,
+    ) -> (Option<i32>, Value) {
         let broker = self.broker().to_string();
-        let controllers: Vec<String> = self.cluster.nodes().iter().filter_map(|node| Some(node.controller_listener?.to_string())).collect();
+        let controllers: Vec<String> = self
+            .cluster
+            .nodes()
+            .iter()
+            .filter_map(|node| Some(node.controller_listener?.to_string()))
+            .collect();
         let controllers = controllers.join(",");
         let mut arguments = vec!["trace", "--json", "--bootstrap", &broker];
         if with_controllers {
@@ -132,8 +176,9 @@ impl SecuredCluster {
         }
         let output = chaos(&arguments).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
-        let diagnosis =
-            serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr)));
+        let diagnosis = serde_json::from_str(&text).unwrap_or_else(|error| {
+            panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr))
+        });
         (output.status.code(), diagnosis)
     }
 }

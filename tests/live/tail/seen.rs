@@ -8,9 +8,12 @@ use kafka_chaos::clock::{Clock, Moment};
 use kafka_chaos::ids::{BrokerId, HostPort};
 use kafka_chaos::kafka::net::traffic::Traffic;
 use kafka_chaos::kafka::raft::image::{Change, Image};
-use kafka_chaos::kafka::raft::{ImageReason, Tail, TailConfig, TailEvent, TailObserver, TailRecord};
+use kafka_chaos::kafka::raft::{
+    ImageReason, Tail, TailConfig, TailEvent, TailObserver, TailRecord,
+};
 
-/// A record, with the arrival times of its Fetch response and of the first response that showed it as committed.
+/// A record, with the arrival times of its Fetch response and of the first response that showed it
+/// as committed.
 #[derive(Clone, Debug)]
 pub(crate) struct SeenRecord {
     pub(crate) record: TailRecord,
@@ -38,27 +41,44 @@ impl TailObserver for Seen {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {
         let mut state = self.0.lock().unwrap();
         match event {
-            TailEvent::Image { image, offset, why, .. } => {
+            TailEvent::Image {
+                image, offset, why, ..
+            } => {
                 state.image = Image::clone(image);
                 state.images.push((*why, *offset, Image::clone(image)));
             }
             TailEvent::Record(record) => state.record(at, record),
-            TailEvent::Committed { high_watermark, not_before } => {
+            TailEvent::Committed {
+                high_watermark,
+                not_before,
+            } => {
                 if not_before.is_some_and(|before| before > at) {
-                    state.violations.push(format!("committed to {high_watermark} before it was known not to be"));
+                    state.violations.push(format!(
+                        "committed to {high_watermark} before it was known not to be"
+                    ));
                 }
-                for (_, seen) in state.records.range_mut(..high_watermark).rev().take_while(|(_, seen)| seen.committed.is_none()) {
+                for (_, seen) in state
+                    .records
+                    .range_mut(..high_watermark)
+                    .rev()
+                    .take_while(|(_, seen)| seen.committed.is_none())
+                {
                     seen.committed = Some(at);
                 }
             }
             TailEvent::Truncated { to_offset, records } => {
                 let gone = state.records.split_off(to_offset).len() as u64;
                 if gone != *records {
-                    state.violations.push(format!("{records} records from {to_offset} on are said to be gone, {gone} were known"));
+                    state.violations.push(format!(
+                        "{records} records from {to_offset} on are said to be gone, {gone} were \
+                         known"
+                    ));
                 }
                 state.truncated.push((*to_offset, *records));
             }
-            TailEvent::Followed { controller, detail, .. } => {
+            TailEvent::Followed {
+                controller, detail, ..
+            } => {
                 eprintln!("follows {controller:?}: {detail}");
                 state.followed.push((at, *controller, (*detail).to_owned()));
             }
@@ -70,23 +90,48 @@ impl SeenState {
     fn record(&mut self, at: Moment, record: &TailRecord) {
         let awaited = self.records.last_key_value().map(|(last, _)| last + 1);
         if awaited.is_some_and(|awaited| record.offset != awaited) {
-            self.violations.push(format!("offset {} follows, {awaited:?} was awaited", record.offset));
+            self.violations.push(format!(
+                "offset {} follows, {awaited:?} was awaited",
+                record.offset
+            ));
         }
         if let Change::Refused { reason } = &record.change {
-            self.violations.push(format!("offset {} is refused: {reason}", record.offset));
+            self.violations
+                .push(format!("offset {} is refused: {reason}", record.offset));
         }
         if let kafka_chaos::kafka::raft::LogEntry::Metadata(metadata) = &record.entry {
             self.image.replay(metadata).unwrap();
         }
-        self.records.insert(record.offset, SeenRecord { record: record.clone(), arrived: at, committed: None });
+        self.records.insert(
+            record.offset,
+            SeenRecord {
+                record: record.clone(),
+                arrived: at,
+                committed: None,
+            },
+        );
     }
 }
 
 impl Seen {
-    pub(crate) fn start(controllers: Vec<HostPort>, clock: &Clock, traffic: &Traffic, reports_history: bool) -> (Arc<Self>, Tail) {
-        let config = TailConfig { controllers, client: "chaos-tail".into(), reports_history };
+    pub(crate) fn start(
+        controllers: Vec<HostPort>,
+        clock: &Clock,
+        traffic: &Traffic,
+        reports_history: bool,
+    ) -> (Arc<Self>, Tail) {
+        let config = TailConfig {
+            controllers,
+            client: "chaos-tail".into(),
+            reports_history,
+        };
         let seen = Arc::new(Self::default());
-        let tail = Tail::start(config, clock.clone(), traffic.clone(), Arc::<Self>::clone(&seen));
+        let tail = Tail::start(
+            config,
+            clock.clone(),
+            traffic.clone(),
+            Arc::<Self>::clone(&seen),
+        );
         (seen, tail)
     }
 
@@ -102,7 +147,13 @@ impl Seen {
 
     /// The reason and last offset of each reported image.
     pub(crate) fn images(&self) -> Vec<(ImageReason, i64)> {
-        self.0.lock().unwrap().images.iter().map(|(why, offset, _)| (*why, *offset)).collect()
+        self.0
+            .lock()
+            .unwrap()
+            .images
+            .iter()
+            .map(|(why, offset, _)| (*why, *offset))
+            .collect()
     }
 
     /// The controllers that were followed, in order.
@@ -123,20 +174,32 @@ impl Seen {
     /// Waits until the image satisfies `is_reached` and all its records are committed.
     pub(crate) async fn until(&self, what: &str, is_reached: impl Fn(&Image) -> bool) {
         self.until_state(what, |state| {
-            is_reached(&state.image) && state.records.last_key_value().is_none_or(|(_, last)| last.committed.is_some())
+            is_reached(&state.image)
+                && state
+                    .records
+                    .last_key_value()
+                    .is_none_or(|(_, last)| last.committed.is_some())
         })
         .await;
     }
 
     /// Waits until a record with a matching change is committed.
     pub(crate) async fn until_change(&self, what: &str, is_wanted: impl Fn(&Change) -> bool) {
-        let is_match = |seen: &SeenRecord| seen.committed.is_some() && is_wanted(&seen.record.change);
-        self.until_state(what, |state| state.records.values().any(is_match)).await;
+        let is_match =
+            |seen: &SeenRecord| seen.committed.is_some() && is_wanted(&seen.record.change);
+        self.until_state(what, |state| state.records.values().any(is_match))
+            .await;
     }
 
     /// Waits until the record at this offset is committed.
     pub(crate) async fn until_offset(&self, offset: i64) {
-        self.until_state("the log's end", |state| state.records.get(&offset).is_some_and(|seen| seen.committed.is_some())).await;
+        self.until_state("the log's end", |state| {
+            state
+                .records
+                .get(&offset)
+                .is_some_and(|seen| seen.committed.is_some())
+        })
+        .await;
     }
 
     async fn until_state(&self, what: &str, is_reached: impl Fn(&SeenState) -> bool) {
@@ -148,6 +211,9 @@ impl Seen {
         }
         let state = self.0.lock().unwrap();
         let last: Vec<_> = state.records.values().rev().take(5).collect();
-        panic!("within 120 s: not {what}; the last records are {last:#?}, followed {:?}", state.followed);
+        panic!(
+            "within 120 s: not {what}; the last records are {last:#?}, followed {:?}",
+            state.followed
+        );
     }
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ResponseHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer};
+use kafka_protocol::protocol::{
+    Decodable, Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer,
+};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
@@ -25,7 +27,8 @@ impl Call {
             return Err(format!("a request of {} bytes", frame.len()));
         }
         let frame_bytes = frame.len();
-        let header = decode_request_header_from_buffer(&mut frame).map_err(|error| format!("a malformed request header: {error}"))?;
+        let header = decode_request_header_from_buffer(&mut frame)
+            .map_err(|error| format!("a malformed request header: {error}"))?;
         Ok(Self {
             api: ApiKey::try_from(header.request_api_key).unwrap(),
             version: header.request_api_version,
@@ -37,7 +40,8 @@ impl Call {
     }
 
     pub(crate) fn try_request<R: Decodable>(&self) -> Result<R, String> {
-        R::decode(&mut self.body.clone(), self.version).map_err(|error| format!("a malformed {:?} request: {error}", self.api))
+        R::decode(&mut self.body.clone(), self.version)
+            .map_err(|error| format!("a malformed {:?} request: {error}", self.api))
     }
 
     pub(crate) fn request<R: Decodable>(&self) -> R {
@@ -55,7 +59,10 @@ impl Call {
 
     /// The same call in version 0, in which Kafka reports the errors of ApiVersions.
     pub(super) fn in_version_0(&self) -> Self {
-        Self { version: 0, ..self.clone() }
+        Self {
+            version: 0,
+            ..self.clone()
+        }
     }
 }
 
@@ -69,7 +76,8 @@ pub(super) enum Then {
     Ignore,
 }
 
-/// The bytes that the broker writes, and how. The default writes nothing, as for Produce with `acks=0`.
+/// The bytes that the broker writes, and how. The default writes nothing, as for Produce with
+/// `acks=0`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reply {
     /// With the length prefix.
@@ -83,7 +91,10 @@ pub(crate) struct Reply {
 impl Reply {
     /// Writes exactly these bytes.
     pub(crate) fn raw(bytes: impl Into<Bytes>) -> Self {
-        Self { bytes: bytes.into(), ..Self::default() }
+        Self {
+            bytes: bytes.into(),
+            ..Self::default()
+        }
     }
 
     /// Closes the connection without a response.
@@ -93,16 +104,25 @@ impl Reply {
 
     /// Responds neither to this request nor to any later one.
     pub(crate) fn silence() -> Self {
-        Self { then: Then::Ignore, ..Self::default() }
+        Self {
+            then: Then::Ignore,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn then_close(self) -> Self {
-        Self { then: Then::Close, ..self }
+        Self {
+            then: Then::Close,
+            ..self
+        }
     }
 
     /// Adds to the delay.
     pub(crate) fn after(self, delay: Duration) -> Self {
-        Self { delay: self.delay + delay, ..self }
+        Self {
+            delay: self.delay + delay,
+            ..self
+        }
     }
 
     /// The response without its length prefix.
@@ -112,10 +132,17 @@ impl Reply {
 }
 
 /// A response with its length prefix and header.
-pub(crate) fn encode<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Bytes {
+pub(crate) fn encode<R: Encodable + HeaderVersion>(
+    correlation_id: i32,
+    version: i16,
+    response: &R,
+) -> Bytes {
     let mut frame = BytesMut::new();
     frame.put_u32(0);
-    ResponseHeader::default().with_correlation_id(correlation_id).encode(&mut frame, R::header_version(version)).unwrap();
+    ResponseHeader::default()
+        .with_correlation_id(correlation_id)
+        .encode(&mut frame, R::header_version(version))
+        .unwrap();
     response.encode(&mut frame, version).unwrap();
     let length = u32::try_from(frame.len() - 4).unwrap();
     frame[..4].copy_from_slice(&length.to_be_bytes());
@@ -124,5 +151,7 @@ pub(crate) fn encode<R: Encodable + HeaderVersion>(correlation_id: i32, version:
 
 /// Any bytes behind a correct length prefix.
 pub(crate) fn prefixed(frame: &[u8]) -> Bytes {
-    [&u32::try_from(frame.len()).unwrap().to_be_bytes(), frame].concat().into()
+    [&u32::try_from(frame.len()).unwrap().to_be_bytes(), frame]
+        .concat()
+        .into()
 }

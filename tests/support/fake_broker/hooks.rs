@@ -1,17 +1,21 @@
-//! Faults that a test injects into the replies of a handler, for one request or for all requests of an API.
+//! Faults that a test injects into the replies of a handler, for one request or for all requests of
+//! an API.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_protocol::messages::{ApiKey, ApiVersionsResponse, MetadataResponse, ProduceResponse, ResponseHeader};
+use kafka_protocol::messages::{
+    ApiKey, ApiVersionsResponse, MetadataResponse, ProduceResponse, ResponseHeader,
+};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 
 use super::{Call, Reply, messages};
 
 const REBOOTSTRAP_REQUIRED: i16 = 129;
 
-/// What the broker does instead of sending the handler's reply. Unless a variant says otherwise, the handler has seen the request.
+/// What the broker does instead of sending the handler's reply. Unless a variant says otherwise,
+/// the handler has seen the request.
 #[derive(Clone, Debug)]
 pub(crate) enum Reaction {
     /// Closes the connection. The handler does not see the request.
@@ -30,7 +34,8 @@ pub(crate) enum Reaction {
     /// Writes these bytes, which include the length prefix.
     Raw(Bytes),
     CorrelationId(i32),
-    /// Sets this error on ApiVersions, on every topic of Metadata, or on every batch of Produce, which the handler does not see.
+    /// Sets this error on ApiVersions, on every topic of Metadata, or on every batch of Produce,
+    /// which the handler does not see.
     Refuse(i16),
     /// Produce: the same with an error message.
     RefuseWith(i16, &'static str),
@@ -52,47 +57,79 @@ impl Reaction {
                 handle(call);
                 Reply::silence()
             }
-            (Self::CutAfter(bytes), _) => Reply::raw(handle(call).bytes.slice(..*bytes)).then_close(),
-            (Self::Drip { bytes, every }, _) => Reply { pieces: Some((*bytes, *every)), ..handle(call) },
-            (Self::Raw(bytes), _) => Reply { bytes: bytes.clone(), ..handle(call) },
+            (Self::CutAfter(bytes), _) => {
+                Reply::raw(handle(call).bytes.slice(..*bytes)).then_close()
+            }
+            (Self::Drip { bytes, every }, _) => Reply {
+                pieces: Some((*bytes, *every)),
+                ..handle(call)
+            },
+            (Self::Raw(bytes), _) => Reply {
+                bytes: bytes.clone(),
+                ..handle(call)
+            },
             (Self::CorrelationId(other), _) => {
                 let mut call = call.clone();
                 call.correlation_id = *other;
                 handle(&call)
             }
-            (Self::Refuse(code), ApiKey::ApiVersions) => {
-                edit(&call.in_version_0(), handle, |response: &mut ApiVersionsResponse| response.error_code = *code)
+            (Self::Refuse(code), ApiKey::ApiVersions) => edit(
+                &call.in_version_0(),
+                handle,
+                |response: &mut ApiVersionsResponse| response.error_code = *code,
+            ),
+            (Self::Refuse(code), ApiKey::Metadata) => {
+                edit(call, handle, |response: &mut MetadataResponse| {
+                    for topic in &mut response.topics {
+                        *topic =
+                            messages::topic(topic.name.as_ref().unwrap()).with_error_code(*code);
+                    }
+                })
             }
-            (Self::Refuse(code), ApiKey::Metadata) => edit(call, handle, |response: &mut MetadataResponse| {
-                for topic in &mut response.topics {
-                    *topic = messages::topic(topic.name.as_ref().unwrap()).with_error_code(*code);
-                }
+            (Self::Refuse(code), ApiKey::Produce) => call.produce(|request| {
+                messages::produced(request, |_, _, response| {
+                    response.with_base_offset(-1).with_error_code(*code)
+                })
             }),
-            (Self::Refuse(code), ApiKey::Produce) => {
-                call.produce(|request| messages::produced(request, |_, _, response| response.with_base_offset(-1).with_error_code(*code)))
-            }
             (Self::RefuseWith(code, message), ApiKey::Produce) => call.produce(|request| {
                 messages::produced(request, |_, _, response| {
-                    response.with_base_offset(-1).with_error_code(*code).with_error_message(Some((*message).into()))
+                    response
+                        .with_base_offset(-1)
+                        .with_error_code(*code)
+                        .with_error_message(Some((*message).into()))
                 })
             }),
             (Self::Throttle(span), ApiKey::ApiVersions) => {
-                edit(call, handle, |response: &mut ApiVersionsResponse| response.throttle_time_ms = millis(span))
+                edit(call, handle, |response: &mut ApiVersionsResponse| {
+                    response.throttle_time_ms = millis(span)
+                })
             }
             (Self::Throttle(span), ApiKey::Produce) => {
-                edit(call, handle, |response: &mut ProduceResponse| response.throttle_time_ms = millis(span))
+                edit(call, handle, |response: &mut ProduceResponse| {
+                    response.throttle_time_ms = millis(span)
+                })
             }
             (Self::Rebootstrap, ApiKey::Metadata) => {
-                edit(call, handle, |response: &mut MetadataResponse| response.error_code = REBOOTSTRAP_REQUIRED)
+                edit(call, handle, |response: &mut MetadataResponse| {
+                    response.error_code = REBOOTSTRAP_REQUIRED
+                })
             }
-            (Self::NoBrokers, ApiKey::Metadata) => edit(call, handle, |response: &mut MetadataResponse| response.brokers.clear()),
+            (Self::NoBrokers, ApiKey::Metadata) => {
+                edit(call, handle, |response: &mut MetadataResponse| {
+                    response.brokers.clear()
+                })
+            }
             (_, api) => panic!("{self:?} does not apply to {api:?}"),
         }
     }
 }
 
 /// Decodes the handler's response, changes it and encodes it again.
-fn edit<R: Decodable + Encodable + HeaderVersion>(call: &Call, handle: impl FnOnce(&Call) -> Reply, change: impl FnOnce(&mut R)) -> Reply {
+fn edit<R: Decodable + Encodable + HeaderVersion>(
+    call: &Call,
+    handle: impl FnOnce(&Call) -> Reply,
+    change: impl FnOnce(&mut R),
+) -> Reply {
     let mut frame = handle(call).frame();
     ResponseHeader::decode(&mut frame, R::header_version(call.version)).unwrap();
     let mut response = R::decode(&mut frame, call.version).unwrap();
@@ -116,12 +153,16 @@ impl Hooks {
     /// Applies to every request for which nothing is queued. `None` removes it.
     pub(crate) fn always(&mut self, api: ApiKey, reaction: Option<Reaction>) {
         self.always.remove(&(api as i16));
-        self.always.extend(reaction.map(|reaction| (api as i16, reaction)));
+        self.always
+            .extend(reaction.map(|reaction| (api as i16, reaction)));
     }
 
     /// The reaction to the next request of this API.
     pub(crate) fn take(&mut self, api: ApiKey) -> Option<Reaction> {
-        let queued = self.once.get_mut(&(api as i16)).and_then(VecDeque::pop_front);
+        let queued = self
+            .once
+            .get_mut(&(api as i16))
+            .and_then(VecDeque::pop_front);
         queued.or_else(|| self.always.get(&(api as i16)).cloned())
     }
 }

@@ -1,9 +1,16 @@
-//! The fake Kafka broker of unit tests, integration tests and benchmarks: listener, framing, headers and fault hooks.
+//! The fake Kafka broker of unit tests, integration tests and benchmarks: listener, framing,
+//! headers and fault hooks.
 //!
-//! A test supplies a [`Handler`] for each connection, which turns a [`Call`] into a [`Reply`]. [`Hooks`] replace, delay, corrupt or drop
-//! the replies of any handler. Each target includes this module by `#[path]`, so it must not use the library.
+//! A test supplies a [`Handler`] for each connection, which turns a [`Call`] into a [`Reply`].
+//! [`Hooks`] replace, delay, corrupt or drop the replies of any handler. Each target includes this
+//! module by `#[path]`, so it must not use the library.
 
-#![allow(dead_code, unused_imports, clippy::unwrap_used, reason = "each target uses a part of it, and a test may panic")]
+#![allow(
+    dead_code,
+    unused_imports,
+    clippy::unwrap_used,
+    reason = "each target uses a part of it, and a test may panic"
+)]
 
 mod call;
 mod hooks;
@@ -21,7 +28,8 @@ use self::call::Then;
 pub(crate) use self::call::{Call, Reply, encode, prefixed};
 pub(crate) use self::hooks::{Hooks, Reaction};
 
-/// The broker's behaviour on one connection. A closure can be a handler if it does not need to await.
+/// The broker's behaviour on one connection. A closure can be a handler if it does not need to
+/// await.
 pub(crate) trait Handler: Send + 'static {
     fn handle(&mut self, call: Call) -> impl Future<Output = Reply> + Send;
 }
@@ -41,9 +49,15 @@ pub(crate) struct Listener {
 
 impl Listener {
     /// Listens on `port` (0: any), and calls `connect` for the handler of each connection.
-    pub(crate) async fn start<H: Handler>(port: u16, connect: impl FnMut() -> H + Send + 'static) -> Self {
+    pub(crate) async fn start<H: Handler>(
+        port: u16,
+        connect: impl FnMut() -> H + Send + 'static,
+    ) -> Self {
         let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
-        Self { address: listener.local_addr().unwrap(), accepting: tokio::spawn(accept(listener, connect)) }
+        Self {
+            address: listener.local_addr().unwrap(),
+            accepting: tokio::spawn(accept(listener, connect)),
+        }
     }
 
     /// Returns once the port is closed.
@@ -60,12 +74,17 @@ impl Drop for Listener {
 }
 
 /// A broker for blocking clients and other processes. It runs until this process ends.
-pub(crate) fn listen_on_thread<H: Handler>(connect: impl FnMut() -> H + Send + 'static) -> SocketAddr {
+pub(crate) fn listen_on_thread<H: Handler>(
+    connect: impl FnMut() -> H + Send + 'static,
+) -> SocketAddr {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     listener.set_nonblocking(true).unwrap();
     std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         runtime.block_on(async { accept(TcpListener::from_std(listener).unwrap(), connect).await });
     });
     address
@@ -81,8 +100,12 @@ async fn accept<H: Handler>(listener: TcpListener, mut connect: impl FnMut() -> 
     }
 }
 
-/// Serves one request at a time, as Kafka does, until either side closes the connection. `Err`: a request header was malformed.
-pub(crate) async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut handler: impl Handler) -> Result<(), String> {
+/// Serves one request at a time, as Kafka does, until either side closes the connection. `Err`: a
+/// request header was malformed.
+pub(crate) async fn serve(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    mut handler: impl Handler,
+) -> Result<(), String> {
     while let Some(call) = read(&mut stream).await? {
         let reply = handler.handle(call).await;
         if !reply.delay.is_zero() {
@@ -98,8 +121,12 @@ pub(crate) async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut h
     Ok(())
 }
 
-/// Like [`serve`], but reads on while replies are delayed, so that a delay acts as network latency. Replies keep their order.
-pub(crate) async fn serve_pipelined(stream: impl AsyncRead + AsyncWrite, mut handler: impl Handler) -> Result<(), String> {
+/// Like [`serve`], but reads on while replies are delayed, so that a delay acts as network latency.
+/// Replies keep their order.
+pub(crate) async fn serve_pipelined(
+    stream: impl AsyncRead + AsyncWrite,
+    mut handler: impl Handler,
+) -> Result<(), String> {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (queue, mut queued) = mpsc::unbounded_channel();
     let reading = async {
@@ -109,7 +136,9 @@ pub(crate) async fn serve_pipelined(stream: impl AsyncRead + AsyncWrite, mut han
                 // Replies that are still queued are lost.
                 Then::Close if reply.bytes.is_empty() => break,
                 Then::Ignore => ignore(&mut reader).await,
-                _ => queue.send((tokio::time::sleep(reply.delay), reply)).unwrap(),
+                _ => queue
+                    .send((tokio::time::sleep(reply.delay), reply))
+                    .unwrap(),
             }
         }
         Ok(())
@@ -130,7 +159,9 @@ pub(crate) async fn serve_pipelined(stream: impl AsyncRead + AsyncWrite, mut han
 
 /// `None`: the client has closed the connection.
 async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Option<Call>, String> {
-    let Ok(length) = stream.read_u32().await else { return Ok(None) };
+    let Ok(length) = stream.read_u32().await else {
+        return Ok(None);
+    };
     let mut frame = vec![0; length as usize];
     if stream.read_exact(&mut frame).await.is_err() {
         return Ok(None);

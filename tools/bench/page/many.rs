@@ -24,13 +24,19 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
             "p99 lateness ms",
             "unacknowledged records",
         ];
-        text.push_str(&table(&columns, &measured.iter().map(cells).collect::<Vec<_>>()));
+        text.push_str(&table(
+            &columns,
+            &measured.iter().map(cells).collect::<Vec<_>>(),
+        ));
         text.push_str(
-            "*KiB each* is the resident memory per additional producer, relative to a run with one producer\n\
-             (of the same engine if measured, otherwise native).\n\n",
+            "*KiB each* is the resident memory per additional producer, relative to a run with \
+             one producer\n(of the same engine if measured, otherwise native).\n\n",
         );
     }
-    Ok(Section { text, ratios: Vec::new() })
+    Ok(Section {
+        text,
+        ratios: Vec::new(),
+    })
 }
 
 fn cells(row: &Row) -> Vec<String> {
@@ -39,12 +45,15 @@ fn cells(row: &Row) -> Vec<String> {
     vec![
         row.engine.clone(),
         three_digits(f64::from(row.producers)),
-        row.memory_bytes_per_producer.map_or_else(|| "-".to_owned(), |bytes| three_digits(bytes / KIB)),
+        row.memory_bytes_per_producer
+            .map_or_else(|| "-".to_owned(), |bytes| three_digits(bytes / KIB)),
         of(row.memory_bytes_max, KIB * KIB),
-        row.threads_max.map_or_else(|| "unknown".to_owned(), |threads| threads.to_string()),
+        row.threads_max
+            .map_or_else(|| "unknown".to_owned(), |threads| threads.to_string()),
         text(row.cpu_percent),
         of(row.lateness_p50_us, 1e3),
         of(row.lateness_p99_us, 1e3),
-        row.records_not_ok.map_or_else(|| "unknown".to_owned(), |records| records.to_string()),
+        row.records_not_ok
+            .map_or_else(|| "unknown".to_owned(), |records| records.to_string()),
     ]
 }

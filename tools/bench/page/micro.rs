@@ -10,10 +10,16 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     match rows::<Row>(folder, FILE)? {
         None => text.push_str("Not measured.\n\n"),
         Some(rows) => {
-            text.push_str(&table(&["benchmark", "median", "95% confidence interval", "per"], &rows.iter().map(cells).collect::<Vec<_>>()));
+            text.push_str(&table(
+                &["benchmark", "median", "95% confidence interval", "per"],
+                &rows.iter().map(cells).collect::<Vec<_>>(),
+            ));
         }
     }
-    Ok(Section { text, ratios: Vec::new() })
+    Ok(Section {
+        text,
+        ratios: Vec::new(),
+    })
 }
 
 fn cells(row: &Row) -> Vec<String> {
@@ -25,7 +31,12 @@ fn cells(row: &Row) -> Vec<String> {
         Some("bytes") => "byte",
         Some(other) => other,
     };
-    vec![row.benchmark.clone(), each(row.median_ns), format!("{} to {}", each(row.low_ns), each(row.high_ns)), by.to_owned()]
+    vec![
+        row.benchmark.clone(),
+        each(row.median_ns),
+        format!("{} to {}", each(row.low_ns), each(row.high_ns)),
+        by.to_owned(),
+    ]
 }
 
 /// Formats a duration in a suitable unit.

@@ -24,17 +24,37 @@ const DELAY: fn(&Row) -> Option<f64> = |row| row.stream_delay_max_us.map(|us| us
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let cells = |row: &Row| {
-        let metrics = [row.records_ok.map(|records| records as f64), CPU(row), MEMORY(row), EVENTS(row)];
-        let metrics = metrics.map(|metric| metric.map_or_else(|| "unknown".to_owned(), three_digits));
+        let metrics = [
+            row.records_ok.map(|records| records as f64),
+            CPU(row),
+            MEMORY(row),
+            EVENTS(row),
+        ];
+        let metrics =
+            metrics.map(|metric| metric.map_or_else(|| "unknown".to_owned(), three_digits));
         [&[title(row.case).to_owned()][..], &metrics].concat()
     };
     let columns = ["", "records", "CPU s", "peak memory MB", "events MB (gzip)"];
-    let mut body =
-        if measured.is_empty() { "Not measured.\n\n".to_owned() } else { table(&columns, &measured.iter().map(cells).collect::<Vec<_>>()) };
+    let mut body = if measured.is_empty() {
+        "Not measured.\n\n".to_owned()
+    } else {
+        table(&columns, &measured.iter().map(cells).collect::<Vec<_>>())
+    };
 
-    let of = |case, metric: fn(&Row) -> Option<f64>| measured.iter().find(|row| row.case == case).and_then(metric);
+    let of = |case, metric: fn(&Row) -> Option<f64>| {
+        measured
+            .iter()
+            .find(|row| row.case == case)
+            .and_then(metric)
+    };
     if let Some(delay) = of(Case::Replay, DELAY) {
-        body += &format!("The coordinator read each worker's events with a delay of at most {} s.\n\n", three_digits(delay));
+        body += &format!(
+            "The coordinator read each worker's events with a delay of at most {} s.\n\n",
+            three_digits(delay)
+        );
     }
-    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), ratios: Vec::new() })
+    Ok(Section {
+        text: format!("## Scaling of `chaos run`\n\n{body}"),
+        ratios: Vec::new(),
+    })
 }

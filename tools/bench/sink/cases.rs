@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::tls;
 use crate::subject::{Setting, Subject};
 
-/// Not measured. It is long because a producer connects to a broker only when a record's key first leads there.
+/// Not measured. It is long because a producer connects to a broker only when a record's key first
+/// leads there.
 const WARM_UP_OF_MANY: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -54,7 +55,10 @@ impl Case {
     }
 
     pub(super) fn reads(self) -> bool {
-        matches!(self, Self::Read | Self::ReadSnappy | Self::ReadLz4 | Self::ReadZstd)
+        matches!(
+            self,
+            Self::Read | Self::ReadSnappy | Self::ReadLz4 | Self::ReadZstd
+        )
     }
 
     /// The cases with a codec have the JSON records.
@@ -72,10 +76,15 @@ impl Case {
     }
 
     pub(super) fn warm_up(self) -> Duration {
-        if self == Self::Many { WARM_UP_OF_MANY } else { Duration::ZERO }
+        if self == Self::Many {
+            WARM_UP_OF_MANY
+        } else {
+            Duration::ZERO
+        }
     }
 
-    /// A producer's properties, as `NAME=VALUE`. Each client's default levels are the fast lz4 and zstd 3.
+    /// A producer's properties, as `NAME=VALUE`. Each client's default levels are the fast lz4 and
+    /// zstd 3.
     pub(super) fn properties(self, subject: Subject, files: &Path) -> Vec<String> {
         let setting = match self {
             Self::Many => Setting::Defaults,
@@ -88,8 +97,12 @@ impl Case {
             all.push(format!("compression.type={codec}"));
         }
         if self == Self::Keyed {
-            // With idempotence, every client allows five requests in flight, and franz-go rejects the property.
-            all.retain(|property| !property.starts_with("enable.idempotence=") && !property.starts_with("max.in.flight."));
+            // With idempotence, every client allows five requests in flight, and franz-go rejects
+            // the property.
+            all.retain(|property| {
+                !property.starts_with("enable.idempotence=")
+                    && !property.starts_with("max.in.flight.")
+            });
             if subject != Subject::FranzGo {
                 all.push("enable.idempotence=true".to_owned());
             }

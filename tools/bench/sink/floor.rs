@@ -1,4 +1,5 @@
-//! The floor: it fills the generator's records, checksums and writes them, and reads the responses. It has no metadata, retries or metrics.
+//! The floor: it fills the generator's records, checksums and writes them, and reads the responses.
+//! It has no metadata, retries or metrics.
 
 use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
@@ -28,7 +29,8 @@ pub(super) const CRC_AT: usize = 17;
 pub(super) const ATTRIBUTES_AT: usize = 21;
 pub(super) const BATCH_HEADER_BYTES: usize = 61;
 
-/// The length, attributes, deltas, null key, value length and header count, at their largest in a batch of 1 MB.
+/// The length, attributes, deltas, null key, value length and header count, at their largest in a
+/// batch of 1 MB.
 const RECORD_OVERHEAD_BYTES: usize = 11;
 
 pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
@@ -38,7 +40,9 @@ pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     match args.case {
         Case::Large => saturate(&listeners, 1_000_000, duration),
         Case::Small => saturate(&listeners, 16_384, duration),
-        Case::Many => tokio::runtime::Runtime::new()?.block_on(pace(listeners.into(), warm_up, duration)),
+        Case::Many => {
+            tokio::runtime::Runtime::new()?.block_on(pace(listeners.into(), warm_up, duration))
+        }
         _ => anyhow::bail!("this load has no floor"),
     }
 }
@@ -52,7 +56,11 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn new(producer: u32) -> Self {
-        Self { payload: Payload::new(RECORD_BYTES as usize, "floor", ProducerIndex(producer), 1), sequence: 0, frame: Vec::new() }
+        Self {
+            payload: Payload::new(RECORD_BYTES as usize, "floor", ProducerIndex(producer), 1),
+            sequence: 0,
+            frame: Vec::new(),
+        }
     }
 
     pub(super) fn next_batch(&mut self, records: u32) -> &[u8] {
@@ -62,8 +70,12 @@ impl Requests {
     fn next(&mut self, partition: i32, records: u32) -> &[u8] {
         let frame = &mut self.frame;
         frame.clear();
-        // The length; the API key and version; the correlation ID; no client or transactional ID; acks=all; the timeout; one topic.
-        frame.put_slice(&[0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 255, 255, 255, 255, 255, 255, 0, 0, 117, 48, 0, 0, 0, 1]);
+        // The length; the API key and version; the correlation ID; no client or transactional ID;
+        // acks=all; the timeout; one topic.
+        frame.put_slice(&[
+            0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 255, 255, 255, 255, 255, 255, 0, 0, 117, 48, 0, 0,
+            0, 1,
+        ]);
         frame.put_u16(TOPIC.len() as u16);
         frame.put_slice(TOPIC.as_bytes());
         frame.put_i32(1);
@@ -79,7 +91,12 @@ impl Requests {
         frame.put_bytes(255, 14);
         frame.put_u32(records);
         for offset in 0..records {
-            put_record(frame, offset, self.payload.write(self.sequence, self.sequence.cast_signed()));
+            put_record(
+                frame,
+                offset,
+                self.payload
+                    .write(self.sequence, self.sequence.cast_signed()),
+            );
             self.sequence += 1;
         }
         for length_at in [0, BATCH_AT - 4, BATCH_AT + BATCH_LENGTH_AT] {
@@ -113,9 +130,17 @@ pub(super) fn put_varint(frame: &mut Vec<u8>, value: u32) {
 }
 
 /// Sends full batches to each broker in turn.
-fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> anyhow::Result<Measurement> {
-    let records = ((batch_bytes - BATCH_HEADER_BYTES) / (RECORD_BYTES as usize + RECORD_OVERHEAD_BYTES)) as u32;
-    let mut connections = listeners.iter().map(|listener| Ok(BufReader::new(connect(listener)?))).collect::<anyhow::Result<Vec<_>>>()?;
+fn saturate(
+    listeners: &[String],
+    batch_bytes: usize,
+    duration: Duration,
+) -> anyhow::Result<Measurement> {
+    let records = ((batch_bytes - BATCH_HEADER_BYTES)
+        / (RECORD_BYTES as usize + RECORD_OVERHEAD_BYTES)) as u32;
+    let mut connections = listeners
+        .iter()
+        .map(|listener| Ok(BufReader::new(connect(listener)?)))
+        .collect::<anyhow::Result<Vec<_>>>()?;
     let mut requests = Requests::new(0);
     let clock = Clock::real();
     let started = clock.now();
@@ -125,7 +150,9 @@ fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> any
             if in_flight == IN_FLIGHT_MAX {
                 read_response(connection)?;
             }
-            connection.get_mut().write_all(requests.next(partition, records))?;
+            connection
+                .get_mut()
+                .write_all(requests.next(partition, records))?;
         }
         in_flight = IN_FLIGHT_MAX.min(in_flight + 1);
     }
@@ -135,7 +162,12 @@ fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> any
         }
     }
     let seconds = clock.now().since(started).as_secs_f64();
-    Ok(Measurement { records: requests.sequence, seconds, ..Measurement::default() }.with_own_usage())
+    Ok(Measurement {
+        records: requests.sequence,
+        seconds,
+        ..Measurement::default()
+    }
+    .with_own_usage())
 }
 
 fn connect(listener: &str) -> std::io::Result<TcpStream> {
@@ -148,14 +180,23 @@ fn read_response(connection: &mut impl Read) -> anyhow::Result<()> {
     let mut buffer = [0; 128];
     let mut length = [0; 4];
     connection.read_exact(&mut length)?;
-    Ok(connection.read_exact(buffer.get_mut(..u32::from_be_bytes(length) as usize).context("an unexpectedly long response")?)?)
+    Ok(connection.read_exact(
+        buffer
+            .get_mut(..u32::from_be_bytes(length) as usize)
+            .context("an unexpectedly long response")?,
+    )?)
 }
 
 /// Runs the many producers, and measures the time after the warm-up.
-async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
+async fn pace(
+    listeners: Arc<[String]>,
+    warm_up: Duration,
+    duration: Duration,
+) -> anyhow::Result<Measurement> {
     let acknowledged = Arc::new(AtomicU64::new(0));
-    let mut producers: JoinSet<_> =
-        (0..Case::MANY_PRODUCERS).map(|index| produce(index, Arc::clone(&listeners), Arc::clone(&acknowledged))).collect();
+    let mut producers: JoinSet<_> = (0..Case::MANY_PRODUCERS)
+        .map(|index| produce(index, Arc::clone(&listeners), Arc::clone(&acknowledged)))
+        .collect();
     tokio::time::sleep(warm_up).await;
     let cpu_before = own_cpu_seconds();
     acknowledged.store(0, Ordering::Relaxed);
@@ -173,7 +214,11 @@ async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -
 }
 
 /// Sends one record per second, to each broker in turn.
-async fn produce(index: u32, listeners: Arc<[String]>, acknowledged: Arc<AtomicU64>) -> anyhow::Result<()> {
+async fn produce(
+    index: u32,
+    listeners: Arc<[String]>,
+    acknowledged: Arc<AtomicU64>,
+) -> anyhow::Result<()> {
     tokio::time::sleep(RAMP * index / Case::MANY_PRODUCERS).await;
     let mut ticks = tokio::time::interval(Duration::from_secs(1));
     let mut connections = Vec::new();
@@ -198,13 +243,27 @@ async fn produce(index: u32, listeners: Arc<[String]>, acknowledged: Arc<AtomicU
 #[test]
 fn a_request_decodes_to_intact_records() {
     let frame = bytes::Bytes::copy_from_slice(&Requests::new(7).next(2, 9_000)[4..]);
-    let request: kafka_protocol::messages::ProduceRequest = crate::fake_broker::Call::decode(frame).unwrap().request();
+    let request: kafka_protocol::messages::ProduceRequest =
+        crate::fake_broker::Call::decode(frame).unwrap().request();
     let data = &request.topic_data[0].partition_data[0];
-    assert_eq!((request.acks, request.topic_data[0].name.as_str(), data.index), (-1, TOPIC, 2));
-    let records = kafka_protocol::records::RecordBatchDecoder::decode(&mut data.records.clone().unwrap()).unwrap().records;
+    assert_eq!(
+        (
+            request.acks,
+            request.topic_data[0].name.as_str(),
+            data.index
+        ),
+        (-1, TOPIC, 2)
+    );
+    let records =
+        kafka_protocol::records::RecordBatchDecoder::decode(&mut data.records.clone().unwrap())
+            .unwrap()
+            .records;
     assert_eq!(records.len(), 9_000);
     for record in records {
         let identity = kafka_chaos::load::payload::parse(&record.value.unwrap()).unwrap();
-        assert_eq!((identity.sequence, identity.is_intact), (Some(record.offset.unsigned_abs()), Some(true)));
+        assert_eq!(
+            (identity.sequence, identity.is_intact),
+            (Some(record.offset.unsigned_abs()), Some(true))
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The generator as `chaos run` starts it: the native engine with the audit's ledger, and a thread that stores and analyses its events.
+//! The generator as `chaos run` starts it: the native engine with the audit's ledger, and a thread
+//! that stores and analyses its events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,21 +35,34 @@ pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
 pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let file = toml::Value::from(args.files.join(orders::FILE).display().to_string());
     let plan = format!(
-        "name = 'bench'\nphases = {{ warmup = '0s', steady = '{}s', recovery = '0s' }}\naudit = {{ read = 'none' }}\n\
-         [[producers]]\nname = 'chaos'\nexisting-topics = ['{TOPIC}']\nrate = 'max'\nrecord = {{ file = {file} }}\n[producers.config]\n{}",
+        "name = 'bench'\nphases = {{ warmup = '0s', steady = '{}s', recovery = '0s' }}\naudit = \
+         {{ read = 'none' }}\n[[producers]]\nname = 'chaos'\nexisting-topics = ['{TOPIC}']\nrate \
+         = 'max'\nrecord = {{ file = {file} }}\n[producers.config]\n{}",
         args.seconds,
         config_of(args)
     );
     let command = command_on(Some(CLIENT_CORE), program(None)?).into_std();
-    let run = FinishedRun::run(command, &plan, &["--bootstrap", &args.bootstrap, "--allow-writes"]).await?;
+    let run = FinishedRun::run(
+        command,
+        &plan,
+        &["--bootstrap", &args.bootstrap, "--allow-writes"],
+    )
+    .await?;
     let test = &run.json["load_test"];
     let seconds = args.seconds as f64;
     Ok(Measurement {
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        records: (seconds * test["written_per_second"].as_f64().context("run.json has no rate")?) as u64,
-        failed: test["unacknowledged"].as_u64().context("run.json has no count of failures")?,
+        records: (seconds
+            * test["written_per_second"]
+                .as_f64()
+                .context("run.json has no rate")?) as u64,
+        failed: test["unacknowledged"]
+            .as_u64()
+            .context("run.json has no count of failures")?,
         seconds,
-        cpu_seconds: run.json["generator"]["baseline_cpu_percent"].as_f64().map(|percent| seconds * percent / 100.0),
+        cpu_seconds: run.json["generator"]["baseline_cpu_percent"]
+            .as_f64()
+            .map(|percent| seconds * percent / 100.0),
         ..Measurement::default()
     })
 }
@@ -56,24 +70,45 @@ pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement
 /// The lines of the producers' `config` table.
 fn config_of(args: &CaseArgs) -> String {
     let properties = args.case.properties(Subject::Native, &args.files);
-    properties.iter().filter_map(|property| property.split_once('=')).map(|(name, value)| format!("'{name}' = '{value}'\n")).collect()
+    properties
+        .iter()
+        .filter_map(|property| property.split_once('='))
+        .map(|(name, value)| format!("'{name}' = '{value}'\n"))
+        .collect()
 }
 
 fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerSpec> {
-    anyhow::ensure!(args.case.codec().is_none(), "only `bench sink` sends the JSON records");
+    anyhow::ensure!(
+        args.case.codec().is_none(),
+        "only `bench sink` sends the JSON records"
+    );
     let load = match args.case {
-        Case::Many => format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()),
+        Case::Many => format!(
+            "count = {}\nrate = '1/s'\nramp = '{}s'",
+            Case::MANY_PRODUCERS,
+            RAMP.as_secs()
+        ),
         _ => "rate = 'max'".to_owned(),
     };
-    let keys = args.case.keys().map(|keys| format!(", keys = {keys}")).unwrap_or_default();
+    let keys = args
+        .case
+        .keys()
+        .map(|keys| format!(", keys = {keys}"))
+        .unwrap_or_default();
     let config = config_of(args);
     let text = format!(
-        "name = 'bench'\ntopic = [{{ name = '{TOPIC}', partitions = 6, replication = 1 }}]\n\
-         [[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = '{RECORD_BYTES} B'{keys} }}\n\
-         [producers.config]\n{config}"
+        "name = 'bench'\ntopic = [{{ name = '{TOPIC}', partitions = 6, replication = 1 \
+         }}]\n[[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = \
+         '{RECORD_BYTES} B'{keys} }}\n[producers.config]\n{config}"
     );
-    let checked = kafka_chaos::plan::read("bench", &text).map_err(|problems| anyhow!("{}", problems.render(false)))?;
-    checked.plan.producers.into_iter().next().context("the plan has no producers")
+    let checked = kafka_chaos::plan::read("bench", &text)
+        .map_err(|problems| anyhow!("{}", problems.render(false)))?;
+    checked
+        .plan
+        .producers
+        .into_iter()
+        .next()
+        .context("the plan has no producers")
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
@@ -89,7 +124,11 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let context = EngineContext {
         clock: clock.clone(),
         bootstrap: bootstrap(&args.bootstrap)?,
-        security: if case == Case::Tls { tls::security(&args.files)? } else { Security::plaintext() },
+        security: if case == Case::Tls {
+            tls::security(&args.files)?
+        } else {
+            Security::plaintext()
+        },
         load_start,
         steady,
         seed: 1,
@@ -103,7 +142,11 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
     };
     let handle = if case.reads() {
         let brokers = Vec::from_iter((0..).map(BrokerId).zip(context.bootstrap.clone()));
-        consumers::start(&[ConsumerSpec::new("chaos".to_owned(), vec![TOPIC.into()])], &brokers, &context)?
+        consumers::start(
+            &[ConsumerSpec::new("chaos".to_owned(), vec![TOPIC.into()])],
+            &brokers,
+            &context,
+        )?
     } else {
         NativeEngine.start(&group_of(args)?, &context).await?
     };
@@ -111,9 +154,13 @@ async fn measure(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let cpu_before = own_cpu_seconds();
     tokio::time::sleep_until(clock.instant_of(steady + duration)).await;
     let cpu_seconds = own_cpu_seconds() - cpu_before;
-    handle.finish(if case.reads() { Duration::ZERO } else { DRAIN }).await;
+    handle
+        .finish(if case.reads() { Duration::ZERO } else { DRAIN })
+        .await;
     drop(context);
-    let totals = tokio::task::spawn_blocking(|| recording.join()).await?.map_err(|_| anyhow!("the recording thread panicked"))??;
+    let totals = tokio::task::spawn_blocking(|| recording.join())
+        .await?
+        .map_err(|_| anyhow!("the recording thread panicked"))??;
     Ok(Measurement {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         records: totals.ok,
@@ -129,31 +176,51 @@ fn record(mut source: EventSource, seconds: std::ops::Range<i64>) -> anyhow::Res
     let folder = tempfile::tempdir()?;
     let mut results = Results::create(RunFolder::exactly(folder.path())?)?;
     let mut totals = Totals::default();
-    tokio::runtime::Builder::new_current_thread().build()?.block_on(async {
-        while let Some(event) = source.next().await {
-            results.write(&event)?;
-            match &event.event {
-                Event::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
-                Event::ConsumerSecond(second) if seconds.contains(&second.second) => {
-                    totals.ok += second.records;
-                    totals.failed += second.undated + second.errors.values().sum::<u64>();
+    tokio::runtime::Builder::new_current_thread()
+        .build()?
+        .block_on(async {
+            while let Some(event) = source.next().await {
+                results.write(&event)?;
+                match &event.event {
+                    Event::Second(second) if seconds.contains(&second.second) => {
+                        totals.add(&second.counts)
+                    }
+                    Event::ConsumerSecond(second) if seconds.contains(&second.second) => {
+                        totals.ok += second.records;
+                        totals.failed += second.undated + second.errors.values().sum::<u64>();
+                    }
+                    Event::EventsLost { count } => anyhow::bail!("{count} events were dropped"),
+                    _ => {}
                 }
-                Event::EventsLost { count } => anyhow::bail!("{count} events were dropped"),
-                _ => {}
             }
-        }
-        Ok(totals)
-    })
+            Ok(totals)
+        })
 }
 
 #[tokio::test]
 async fn the_engine_writes_to_the_sink_and_reads_from_it() {
     let files = tempfile::tempdir().unwrap();
-    let args =
-        |case| CaseArgs { bootstrap: super::server::start(case, files.path()).unwrap(), case, files: files.path().into(), seconds: 2 };
-    assert_eq!(group_of(&args(Case::Many)).unwrap().count, Case::MANY_PRODUCERS);
-    for case in [Case::Small, Case::Keyed, Case::Tls, Case::Read, Case::ReadLz4] {
+    let args = |case| CaseArgs {
+        bootstrap: super::server::start(case, files.path()).unwrap(),
+        case,
+        files: files.path().into(),
+        seconds: 2,
+    };
+    assert_eq!(
+        group_of(&args(Case::Many)).unwrap().count,
+        Case::MANY_PRODUCERS
+    );
+    for case in [
+        Case::Small,
+        Case::Keyed,
+        Case::Tls,
+        Case::Read,
+        Case::ReadLz4,
+    ] {
         let measured = measure(&args(case)).await.unwrap();
-        assert!(measured.records > 0 && measured.failed == 0, "{case:?}: {measured:?}");
+        assert!(
+            measured.records > 0 && measured.failed == 0,
+            "{case:?}: {measured:?}"
+        );
     }
 }

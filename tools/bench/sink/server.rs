@@ -1,4 +1,5 @@
-//! The sink: three brokers on one thread that acknowledge every Produce request at once, and store nothing. `source` serves their readers.
+//! The sink: three brokers on one thread that acknowledge every Produce request at once, and store
+//! nothing. `source` serves their readers.
 
 use std::io::Write;
 use std::path::Path;
@@ -7,7 +8,9 @@ use std::sync::Arc;
 use anyhow::ensure;
 use bytes::{Buf, BytesMut};
 use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, MetadataResponse, ProduceRequest, ProducerId};
+use kafka_protocol::messages::{
+    ApiKey, InitProducerIdResponse, MetadataResponse, ProduceRequest, ProducerId,
+};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpSocket};
 
@@ -41,18 +44,41 @@ pub(crate) async fn run(case: Case, files: &Path, out: &mut impl Write) -> anyho
     std::future::pending().await
 }
 
-/// Returns the listeners, comma-separated. Partition `p` is led by the one at position `p % BROKERS`.
+/// Returns the listeners, comma-separated. Partition `p` is led by the one at position
+/// `p % BROKERS`.
 pub(super) fn start(case: Case, files: &Path) -> anyhow::Result<String> {
-    let acceptor = if case == Case::Tls { Some(tls::acceptor(files)?) } else { None };
-    let codec = [("compression.type".to_owned(), case.codec().unwrap_or("none").to_owned())];
+    let acceptor = if case == Case::Tls {
+        Some(tls::acceptor(files)?)
+    } else {
+        None
+    };
+    let codec = [(
+        "compression.type".to_owned(),
+        case.codec().unwrap_or("none").to_owned(),
+    )];
     let log = Log::new(ProducerConfig::from_properties(&codec.into())?.compression);
-    let listeners = (0..BROKERS).map(|_| listen()).collect::<std::io::Result<Vec<_>>>()?;
-    let addresses = listeners.iter().map(TcpListener::local_addr).collect::<std::io::Result<Vec<_>>>()?;
-    let brokers = addresses.iter().zip(0..).map(|(address, id)| messages::broker(id, "127.0.0.1", address.port()));
-    let partitions = (0..PARTITIONS.cast_signed()).map(|index| messages::partition(index, index % BROKERS, 0, &[index % BROKERS]));
+    let listeners = (0..BROKERS)
+        .map(|_| listen())
+        .collect::<std::io::Result<Vec<_>>>()?;
+    let addresses = listeners
+        .iter()
+        .map(TcpListener::local_addr)
+        .collect::<std::io::Result<Vec<_>>>()?;
+    let brokers = addresses
+        .iter()
+        .zip(0..)
+        .map(|(address, id)| messages::broker(id, "127.0.0.1", address.port()));
+    let partitions = (0..PARTITIONS.cast_signed())
+        .map(|index| messages::partition(index, index % BROKERS, 0, &[index % BROKERS]));
     let topic = messages::topic(TOPIC).with_partitions(partitions.collect());
     let metadata = MetadataResponse::default().with_cluster_id(Some("sink".into()));
-    let shared = Arc::new((metadata.with_brokers(brokers.collect()).with_topics(vec![topic]), log, acceptor));
+    let shared = Arc::new((
+        metadata
+            .with_brokers(brokers.collect())
+            .with_topics(vec![topic]),
+        log,
+        acceptor,
+    ));
     for listener in listeners {
         let shared = Arc::clone(&shared);
         tokio::spawn(async move {
@@ -63,14 +89,27 @@ pub(super) fn start(case: Case, files: &Path) -> anyhow::Result<String> {
                     stream.set_nodelay(true)?;
                     match acceptor {
                         // rustls reads 4 KiB at a time, which would make the sink the limit.
-                        Some(acceptor) => serve(acceptor.accept(BufReader::with_capacity(256 << 10, stream)).await?, metadata, log).await,
+                        Some(acceptor) => {
+                            serve(
+                                acceptor
+                                    .accept(BufReader::with_capacity(256 << 10, stream))
+                                    .await?,
+                                metadata,
+                                log,
+                            )
+                            .await
+                        }
                         None => serve(stream, metadata, log).await,
                     }
                 });
             }
         });
     }
-    Ok(addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(","))
+    Ok(addresses
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(","))
 }
 
 fn listen() -> std::io::Result<TcpListener> {
@@ -80,12 +119,19 @@ fn listen() -> std::io::Result<TcpListener> {
 }
 
 /// Responds to all requests of one read with one write. An error only ends the connection.
-async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, metadata: &MetadataResponse, prepared: &Log) -> anyhow::Result<()> {
+async fn serve(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    metadata: &MetadataResponse,
+    prepared: &Log,
+) -> anyhow::Result<()> {
     let mut requests = BytesMut::with_capacity(1_024);
     let mut responses = Vec::new();
     let mut log = None;
     while stream.read_buf(&mut requests).await? > 0 {
-        while let Some(length) = requests.first_chunk().map(|prefix| u32::from_be_bytes(*prefix) as usize) {
+        while let Some(length) = requests
+            .first_chunk()
+            .map(|prefix| u32::from_be_bytes(*prefix) as usize)
+        {
             if requests.len() < 4 + length {
                 if requests.capacity() < 4 + length {
                     requests.reserve(2 * length);
@@ -93,13 +139,18 @@ async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, metadata: &Metad
                 break;
             }
             requests.advance(4);
-            let call = Call::decode(requests.split_to(length).freeze()).map_err(anyhow::Error::msg)?;
+            let call =
+                Call::decode(requests.split_to(length).freeze()).map_err(anyhow::Error::msg)?;
             if call.api == ApiKey::Fetch {
                 stream.write_all(&std::mem::take(&mut responses)).await?;
                 ensure!(call.version == 10, "Fetch responses have version 10");
-                log.get_or_insert_with(|| prepared.clone()).serve(call.correlation_id, &call.request(), &mut stream).await?;
+                log.get_or_insert_with(|| prepared.clone())
+                    .serve(call.correlation_id, &call.request(), &mut stream)
+                    .await?;
             } else {
-                responses.extend_from_slice(&prefixed(&reply(&call, metadata, prepared.codec_id())?.frame()));
+                responses.extend_from_slice(&prefixed(
+                    &reply(&call, metadata, prepared.codec_id())?.frame(),
+                ));
             }
         }
         stream.write_all(&responses).await?;
@@ -113,15 +164,27 @@ fn reply(call: &Call, metadata: &MetadataResponse, codec_id: u8) -> anyhow::Resu
     Ok(match call.api {
         ApiKey::Produce => {
             let request: ProduceRequest = call.request();
-            for batch in request.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref()) {
+            for batch in request
+                .topic_data
+                .iter()
+                .flat_map(|topic| &topic.partition_data)
+                .filter_map(|data| data.records.as_ref())
+            {
                 // A client may leave a batch of a few records uncompressed.
-                ensure!(batch.len() < 16_384 || source::codec_id(batch) == codec_id, "the client does not use the codec of the case");
+                ensure!(
+                    batch.len() < 16_384 || source::codec_id(batch) == codec_id,
+                    "the client does not use the codec of the case"
+                );
             }
             call.reply(&messages::acknowledged(&request))
         }
         ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&VERSIONS)),
         ApiKey::Metadata => call.reply(metadata),
-        ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
+        ApiKey::InitProducerId => call.reply(
+            &InitProducerIdResponse::default()
+                .with_producer_id(ProducerId(1))
+                .with_producer_epoch(0),
+        ),
         _ => source::reply(call, metadata)?,
     })
 }

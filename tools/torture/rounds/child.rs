@@ -1,4 +1,5 @@
-//! The `chaos` process under test: streams its standard error, sends it signals, and waits for its exit with a timeout.
+//! The `chaos` process under test: streams its standard error, sends it signals, and waits for its
+//! exit with a timeout.
 
 use std::io::{BufRead as _, BufReader, PipeReader, pipe};
 use std::process::{Child as Process, Command, ExitStatus, Stdio};
@@ -30,8 +31,14 @@ impl Child {
     pub(crate) fn start(command: &mut Command) -> anyhow::Result<Self> {
         let (output, stdout) = pipe()?;
         let (stderr, stderr_end) = pipe()?;
-        let process = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr_end).spawn().context("cannot start chaos")?;
-        // `command` still holds the pipes' write ends, which would keep the readers from seeing EOF.
+        let process = command
+            .stdin(Stdio::null())
+            .stdout(stdout)
+            .stderr(stderr_end)
+            .spawn()
+            .context("cannot start chaos")?;
+        // `command` still holds the pipes' write ends, which would keep the readers from seeing
+        // EOF.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let stderr_text = Arc::new(Mutex::new(String::new()));
         let is_stderr_closed = Arc::new(AtomicBool::new(false));
@@ -41,7 +48,8 @@ impl Child {
         std::thread::spawn(move || {
             let mut reader = BufReader::new(stderr);
             let mut text = String::new();
-            while !closed.load(Ordering::Relaxed) && matches!(reader.read_line(&mut text), Ok(1..)) {
+            while !closed.load(Ordering::Relaxed) && matches!(reader.read_line(&mut text), Ok(1..))
+            {
                 if let Ok(mut stderr_text) = captured.lock() {
                     stderr_text.push_str(&text);
                 }
@@ -49,7 +57,13 @@ impl Child {
                 let _ = line.send(std::mem::take(&mut text));
             }
         });
-        Ok(Self { process, lines, stderr_text, output: Some(output), is_stderr_closed })
+        Ok(Self {
+            process,
+            lines,
+            stderr_text,
+            output: Some(output),
+            is_stderr_closed,
+        })
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -58,10 +72,14 @@ impl Child {
 
     /// Its standard error so far.
     pub(crate) fn stderr_text(&self) -> String {
-        self.stderr_text.lock().map(|stderr_text| stderr_text.clone()).unwrap_or_default()
+        self.stderr_text
+            .lock()
+            .map(|stderr_text| stderr_text.clone())
+            .unwrap_or_default()
     }
 
-    /// Waits for a line that contains `part`. Returns `false` on a timeout or when standard error closes.
+    /// Waits for a line that contains `part`. Returns `false` on a timeout or when standard error
+    /// closes.
     pub(crate) fn wait_for_line(&self, part: &str, timeout: Duration) -> bool {
         let polls = timeout.as_millis() / POLL_INTERVAL.as_millis();
         let mut idle = 0;
@@ -85,7 +103,9 @@ impl Child {
             return Ok(());
         }
         // It has not been reaped, so its PID cannot have been reused.
-        let status = Command::new("kill").args([&format!("-{name}"), &self.pid().to_string()]).status()?;
+        let status = Command::new("kill")
+            .args([&format!("-{name}"), &self.pid().to_string()])
+            .status()?;
         anyhow::ensure!(status.success(), "kill -{name}: {status}");
         Ok(())
     }

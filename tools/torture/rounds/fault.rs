@@ -54,7 +54,10 @@ impl Fault {
 
     /// Whether the fault terminates `chaos` or asks it to exit.
     pub(crate) fn ends(self) -> bool {
-        matches!(self, Self::Kill | Self::Terminate | Self::Interrupt | Self::InterruptTwice)
+        matches!(
+            self,
+            Self::Kill | Self::Terminate | Self::Interrupt | Self::InterruptTwice
+        )
     }
 
     /// Injects the fault.
@@ -89,7 +92,8 @@ impl Fault {
     }
 }
 
-/// Alternates SIGSTOP and SIGCONT, like a CPU limiter without cgroups, so that other processes are not slowed.
+/// Alternates SIGSTOP and SIGCONT, like a CPU limiter without cgroups, so that other processes are
+/// not slowed.
 fn starve(child: &mut Child) -> anyhow::Result<()> {
     for _ in 0..STARVE_DURATION.as_millis() / (RUNNING_SLICE + STOPPED_SLICE).as_millis() {
         child.signal("STOP")?;

@@ -27,14 +27,28 @@ pub(crate) struct Folder {
 
 /// Reads a folder, which may not exist.
 pub(crate) fn read(path: &Path) -> Folder {
-    let mut folder = Folder { verdict: "none".to_owned(), ..Folder::default() };
+    let mut folder = Folder {
+        verdict: "none".to_owned(),
+        ..Folder::default()
+    };
     folder.bytes = fs::read(path.join("facts.jsonl")).unwrap_or_default();
-    for line in folder.bytes.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
+    for line in folder
+        .bytes
+        .split_inclusive(|byte| *byte == b'\n')
+        .filter(|line| line.ends_with(b"\n"))
+    {
         folder.events += 1;
         match serde_json::from_slice::<Value>(line) {
-            Ok(event) if event["fact"].is_string() && event["time_us"].is_i64() => folder.has_ended |= event["fact"] == "run_ended",
-            Ok(_) => folder.problems.push(format!("line {} of facts.jsonl is not an event", folder.events)),
-            Err(error) => folder.problems.push(format!("line {} of facts.jsonl: {error}", folder.events)),
+            Ok(event) if event["fact"].is_string() && event["time_us"].is_i64() => {
+                folder.has_ended |= event["fact"] == "run_ended"
+            }
+            Ok(_) => folder.problems.push(format!(
+                "line {} of facts.jsonl is not an event",
+                folder.events
+            )),
+            Err(error) => folder
+                .problems
+                .push(format!("line {} of facts.jsonl: {error}", folder.events)),
         }
     }
     if let Ok(run) = fs::read(path.join("run.json")) {
@@ -42,7 +56,10 @@ pub(crate) fn read(path: &Path) -> Folder {
             Ok(json) => {
                 folder.verdict = json["verdict"].as_str().unwrap_or("not told").to_owned();
                 let reasons = json["reasons"].as_array().into_iter().flatten();
-                folder.reasons = reasons.filter_map(Value::as_str).map(str::to_owned).collect();
+                folder.reasons = reasons
+                    .filter_map(Value::as_str)
+                    .map(str::to_owned)
+                    .collect();
                 folder.is_complete = folder.has_ended && !json["ended_at"].is_null();
             }
             Err(error) => folder.problems.push(format!("run.json: {error}")),
@@ -72,8 +89,19 @@ mod tests {
 
     #[test]
     fn only_the_last_line_may_be_truncated() {
-        let cut = folder(&format!("{END}{{\"time"), Some(r#"{"verdict":"PASS","ended_at":"now"}"#));
-        assert_eq!((cut.events, cut.has_ended, cut.is_complete, cut.problems.len()), (1, true, true, 0));
+        let cut = folder(
+            &format!("{END}{{\"time"),
+            Some(r#"{"verdict":"PASS","ended_at":"now"}"#),
+        );
+        assert_eq!(
+            (
+                cut.events,
+                cut.has_ended,
+                cut.is_complete,
+                cut.problems.len()
+            ),
+            (1, true, true, 0)
+        );
         assert_eq!(folder(&format!("x\n{END}"), None).problems.len(), 1);
         assert_eq!(folder(END, Some("{")).problems.len(), 1);
         assert_eq!(read(Path::new("/nowhere")).verdict, "none");

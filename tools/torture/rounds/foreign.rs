@@ -5,7 +5,9 @@ use std::process::Command;
 use anyhow::Context as _;
 
 /// The `docker inspect` fields that must stay the same.
-const CONTAINER: &str = "{{.Id}} {{.State.Status}} {{.State.Pid}} {{.State.StartedAt}} {{.RestartCount}} {{json .Config.Labels}} {{json .NetworkSettings.Networks}}";
+const CONTAINER: &str = "{{.Id}} {{.State.Status}} {{.State.Pid}} {{.State.StartedAt}} \
+                         {{.RestartCount}} {{json .Config.Labels}} {{json \
+                         .NetworkSettings.Networks}}";
 const NETWORK: &str = "{{.Id}} {{.Created}} {{json .Labels}} {{json .IPAM}} {{json .Containers}}";
 const VOLUME: &str = "{{.Name}} {{.CreatedAt}} {{json .Labels}}";
 
@@ -23,12 +25,28 @@ impl UnrelatedResources {
     /// The container engine rejects a command.
     pub(crate) fn create(image: &str) -> anyhow::Result<Self> {
         let name = format!("torture-stranger-{}", std::process::id());
-        let mut foreign = Self { name: name.clone(), before: String::new() };
+        let mut foreign = Self {
+            name: name.clone(),
+            before: String::new(),
+        };
         docker(&["network", "create", &name])?;
         docker(&["volume", "create", &name])?;
         let mount = format!("{name}:/stranger");
         let node = "io.kafka-chaos.node=1";
-        let run = ["run", "-d", "--name", &name, "--network", &name, "--label", node, "--volume", &mount, "--entrypoint", "sleep"];
+        let run = [
+            "run",
+            "-d",
+            "--name",
+            &name,
+            "--network",
+            &name,
+            "--label",
+            node,
+            "--volume",
+            &mount,
+            "--entrypoint",
+            "sleep",
+        ];
         docker(&[&run[..], &[image, "1000000"]].concat())?;
         foreign.before = foreign.inspect()?;
         Ok(foreign)
@@ -40,13 +58,24 @@ impl UnrelatedResources {
     /// The container engine does not respond, or one of them is gone.
     pub(crate) fn change(&self) -> anyhow::Result<Option<String>> {
         let now = self.inspect()?;
-        Ok((now != self.before).then(|| format!("an unrelated Docker resource changed: {} became {now}", self.before)))
+        Ok((now != self.before).then(|| {
+            format!(
+                "an unrelated Docker resource changed: {} became {now}",
+                self.before
+            )
+        }))
     }
 
     fn inspect(&self) -> anyhow::Result<String> {
-        let kinds = [("container", CONTAINER), ("network", NETWORK), ("volume", VOLUME)];
-        let printed: anyhow::Result<Vec<String>> =
-            kinds.map(|(kind, format)| docker(&[kind, "inspect", "--format", format, &self.name])).into_iter().collect();
+        let kinds = [
+            ("container", CONTAINER),
+            ("network", NETWORK),
+            ("volume", VOLUME),
+        ];
+        let printed: anyhow::Result<Vec<String>> = kinds
+            .map(|(kind, format)| docker(&[kind, "inspect", "--format", format, &self.name]))
+            .into_iter()
+            .collect();
         Ok(printed?.concat())
     }
 }
@@ -61,8 +90,16 @@ impl Drop for UnrelatedResources {
 }
 
 fn docker(arguments: &[&str]) -> anyhow::Result<String> {
-    let output = Command::new("docker").args(arguments).output().context("cannot start docker")?;
+    let output = Command::new("docker")
+        .args(arguments)
+        .output()
+        .context("cannot start docker")?;
     let printed = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "docker {}: {}", arguments.join(" "), printed.trim());
+    anyhow::ensure!(
+        output.status.success(),
+        "docker {}: {}",
+        arguments.join(" "),
+        printed.trim()
+    );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

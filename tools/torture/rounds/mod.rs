@@ -1,4 +1,5 @@
-//! Runs the rounds on real brokers. Each injects one fault into one `chaos` process, and all are generated from a seed.
+//! Runs the rounds on real brokers. Each injects one fault into one `chaos` process, and all are
+//! generated from a seed.
 //!
 //! Used by the `torture` program and by `tests/live/full`.
 
@@ -36,13 +37,28 @@ pub(crate) struct Setting<'a> {
 /// Runs all rounds, and calls `report` after each.
 ///
 /// # Errors
-/// A round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the round's outcome.
-pub(crate) fn carry_out(setting: &Setting<'_>, report: &mut dyn FnMut(&Outcome)) -> anyhow::Result<Vec<Outcome>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let image = runtime.block_on(async { image::find(&Daemon::connect().await?, setting.kafka).await })?;
+/// A round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the round's
+/// outcome.
+pub(crate) fn carry_out(
+    setting: &Setting<'_>,
+    report: &mut dyn FnMut(&Outcome),
+) -> anyhow::Result<Vec<Outcome>> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let image =
+        runtime.block_on(async { image::find(&Daemon::connect().await?, setting.kafka).await })?;
     let foreign =
-        UnrelatedResources::create(&image.with_context(|| format!("no image of Kafka {}: make setup KAFKA={0}", setting.kafka))?)?;
-    let site = Environment { chaos: setting.chaos, kafka: setting.kafka, work: setting.work, runtime: &runtime, foreign: &foreign };
+        UnrelatedResources::create(&image.with_context(|| {
+            format!("no image of Kafka {}: make setup KAFKA={0}", setting.kafka)
+        })?)?;
+    let site = Environment {
+        chaos: setting.chaos,
+        kafka: setting.kafka,
+        work: setting.work,
+        runtime: &runtime,
+        foreign: &foreign,
+    };
     let mut outcomes = Vec::new();
     for trial in schedule::trials(setting.seed, setting.rounds) {
         let outcome = round::run_round(&trial, &site)?;

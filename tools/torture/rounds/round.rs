@@ -1,4 +1,5 @@
-//! One round: starts `chaos`, waits for the moment, injects the fault, waits for the exit, and checks the results.
+//! One round: starts `chaos`, waits for the moment, injects the fault, waits for the exit, and
+//! checks the results.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command as Program, ExitStatus};
@@ -51,13 +52,24 @@ pub(crate) struct Outcome {
 impl Outcome {
     /// A one-line summary.
     pub(crate) fn line(&self) -> String {
-        let what = if self.problems.is_empty() { "survived".to_owned() } else { self.problems.join("; ") };
+        let what = if self.problems.is_empty() {
+            "survived".to_owned()
+        } else {
+            self.problems.join("; ")
+        };
         let ended = &self.ended;
         let verdict = &self.verdict;
         let facts = self.facts;
         let cleaned = self.cleaned;
-        let how = format!("{}, {}, {} ms after: {}", self.command, self.blow, self.after_ms, self.moment);
-        format!("round {}: {how}: ended with {ended}, {verdict}, {facts} events, {cleaned} left to clean: {what}", self.round)
+        let how = format!(
+            "{}, {}, {} ms after: {}",
+            self.command, self.blow, self.after_ms, self.moment
+        );
+        format!(
+            "round {}: {how}: ended with {ended}, {verdict}, {facts} events, {cleaned} left to \
+             clean: {what}",
+            self.round
+        )
     }
 }
 
@@ -68,20 +80,29 @@ fn joined<S: serde::Serializer>(texts: &[String], serializer: S) -> Result<S::Ok
 /// Runs one round.
 ///
 /// # Errors
-/// The round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the outcome.
+/// The round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the
+/// outcome.
 pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result<Outcome> {
     let out = site.work.join(format!("round-{}", trial.number));
     let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/torture/plans");
-    let plan = plans.join(if trial.command == Command::ThreeNodes { "three-nodes.toml" } else { "one-node.toml" });
+    let plan = plans.join(if trial.command == Command::ThreeNodes {
+        "three-nodes.toml"
+    } else {
+        "one-node.toml"
+    });
     let mut program = Program::new(site.chaos);
     program.env("NO_COLOR", "1").current_dir(site.work);
     match trial.command {
-        Command::Compare => program.arg("compare").arg(&plan).args(["--vary", "seed=1,2", "--repeat", "1"]),
+        Command::Compare => program
+            .arg("compare")
+            .arg(&plan)
+            .args(["--vary", "seed=1,2", "--repeat", "1"]),
         Command::OneNode | Command::ThreeNodes => program.arg("run").arg(&plan),
     };
     program.args(["--kafka", site.kafka, "--out"]).arg(&out);
     let mut child = Child::start(&mut program)?;
-    // A comparison's run folders are not known in advance, so their events are read just before the fault instead.
+    // A comparison's run folders are not known in advance, so their events are read just before the
+    // fault instead.
     let tail = Tail::follow(&out.join("facts.jsonl"));
     let mut problems = Vec::new();
     let mut seen = Vec::new();
@@ -90,17 +111,32 @@ pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result
         seen.extend(runs_of(&out).into_iter().map(|run| (read(&run).bytes, run)));
         trial.fault.inject(&mut child)?;
     } else {
-        problems.push(format!("the run never reached the trigger point; output:\n{}", child.stderr_text()));
+        problems.push(format!(
+            "the run never reached the trigger point; output:\n{}",
+            child.stderr_text()
+        ));
     }
     let status = child.end(TIMEOUT)?;
     if status.is_none() {
-        problems.push(format!("the run did not end within {} s; output:\n{}", TIMEOUT.as_secs(), child.stderr_text()));
+        problems.push(format!(
+            "the run did not end within {} s; output:\n{}",
+            TIMEOUT.as_secs(),
+            child.stderr_text()
+        ));
     }
     let pid = child.pid();
     let output = child.stderr_text();
     drop(child);
     seen.push((tail.seen().unwrap_or_default(), out.clone()));
-    let results = checks::after(&checks::RoundState { trial, site, out: &out, status, pid, seen: &seen, stderr: &output })?;
+    let results = checks::after(&checks::RoundState {
+        trial,
+        site,
+        out: &out,
+        status,
+        pid,
+        seen: &seen,
+        stderr: &output,
+    })?;
     problems.extend(results.problems);
     Ok(Outcome {
         round: trial.number,
@@ -118,7 +154,12 @@ pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result
 }
 
 /// Waits for the trial's moment. Returns `false` if `chaos` exits or the wait times out.
-fn wait_for_trigger(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -> anyhow::Result<bool> {
+fn wait_for_trigger(
+    trial: &Trial,
+    child: &mut Child,
+    tail: &Tail,
+    out: &Path,
+) -> anyhow::Result<bool> {
     let text = match trial.moment.trigger(trial.command) {
         Trigger::Line(text) => return Ok(child.wait_for_line(text, TIMEOUT)),
         Trigger::Event(text) => text,
@@ -138,13 +179,25 @@ fn wait_for_trigger(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -
 
 /// Whether any run of a comparison has recorded an event that contains this text.
 fn comparison_has_event(text: &str, out: &Path) -> bool {
-    let facts = runs_of(out).into_iter().filter_map(|run| std::fs::read(run.join("facts.jsonl")).ok());
-    facts.into_iter().any(|facts| facts.windows(text.len()).any(|window| window == text.as_bytes()))
+    let facts = runs_of(out)
+        .into_iter()
+        .filter_map(|run| std::fs::read(run.join("facts.jsonl")).ok());
+    facts.into_iter().any(|facts| {
+        facts
+            .windows(text.len())
+            .any(|window| window == text.as_bytes())
+    })
 }
 
 pub(crate) fn runs_of(out: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(out.join("runs")).into_iter().flatten().flatten();
-    let mut runs: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
+    let entries = std::fs::read_dir(out.join("runs"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut runs: Vec<PathBuf> = entries
+        .map(|entry| entry.path())
+        .filter(|path| path.is_dir())
+        .collect();
     runs.sort();
     runs
 }

@@ -1,6 +1,7 @@
 //! Generates the rounds from a seed. Pure.
 //!
-//! Faults and moments are sampled without replacement and reshuffled when exhausted, so that a few rounds cover all of both.
+//! Faults and moments are sampled without replacement and reshuffled when exhausted, so that a few
+//! rounds cover all of both.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -63,8 +64,8 @@ impl Moment {
         }
     }
 
-    /// How to detect this moment. A comparison does not print its runs' progress, so their events are used, which are written within a
-    /// second.
+    /// How to detect this moment. A comparison does not print its runs' progress, so their events
+    /// are used, which are written within a second.
     pub(crate) fn trigger(self, command: Command) -> Trigger {
         let (line, event) = match self {
             Self::Containers if command == Command::Compare => ("cluster: ports", None),
@@ -76,7 +77,10 @@ impl Moment {
             Self::Steady => ("steady", Some(r#""phase":"steady""#)),
             Self::Paused => (": pause node 1 done in", Some(r#""action":"pause""#)),
             Self::CutOff => (": link", Some(r#""action":"link""#)),
-            Self::Disconnected => (": disconnect node 1 done in", Some(r#""action":"disconnect""#)),
+            Self::Disconnected => (
+                ": disconnect node 1 done in",
+                Some(r#""action":"disconnect""#),
+            ),
             Self::Recovery => ("recovery", Some(r#""phase":"recovery""#)),
             Self::Drain => ("drain", Some(r#""phase":"drain""#)),
             Self::Audit => ("auditing topics", Some(r#""fact":"audit_"#)),
@@ -84,7 +88,9 @@ impl Moment {
             Self::Report => return Trigger::Event(r#""run_ended""#),
             Self::Removal => ("removing the cluster", None),
         };
-        event.filter(|_| command == Command::Compare).map_or(Trigger::Line(line), Trigger::Event)
+        event
+            .filter(|_| command == Command::Compare)
+            .map_or(Trigger::Line(line), Trigger::Event)
     }
 }
 
@@ -139,9 +145,19 @@ pub(crate) fn trials(seed: u64, rounds: u32) -> Vec<Trial> {
             let fault = sample(&mut faults, &Fault::ALL, &mut random);
             let moment = sample(&mut moments, &Moment::ALL, &mut random);
             // The stages after the load take only milliseconds.
-            let latest_ms = if matches!(moment, Moment::Audit | Moment::Report) { 20 } else { 500 };
+            let latest_ms = if matches!(moment, Moment::Audit | Moment::Report) {
+                20
+            } else {
+                500
+            };
             let after = Duration::from_millis(random.random_range(0..=latest_ms));
-            Trial { number, command: command(moment, fault, &mut random), fault, moment, after }
+            Trial {
+                number,
+                command: command(moment, fault, &mut random),
+                fault,
+                moment,
+                after,
+            }
         })
         .collect()
 }
@@ -185,15 +201,31 @@ mod tests {
     fn fourteen_rounds_cover_every_moment_and_every_fault() {
         for seed in 0..20 {
             let trials = trials(seed, 14);
-            assert_eq!((trials[0].fault, trials[0].moment), (Fault::Kill, Moment::Paused));
-            assert!(Moment::ALL.iter().all(|moment| trials.iter().any(|trial| trial.moment == *moment)), "seed {seed}");
-            assert!(Fault::ALL.iter().all(|fault| trials.iter().any(|trial| trial.fault == *fault)), "seed {seed}");
+            assert_eq!(
+                (trials[0].fault, trials[0].moment),
+                (Fault::Kill, Moment::Paused)
+            );
+            assert!(
+                Moment::ALL
+                    .iter()
+                    .all(|moment| trials.iter().any(|trial| trial.moment == *moment)),
+                "seed {seed}"
+            );
+            assert!(
+                Fault::ALL
+                    .iter()
+                    .all(|fault| trials.iter().any(|trial| trial.fault == *fault)),
+                "seed {seed}"
+            );
         }
     }
 
     #[test]
     fn a_comparison_gets_only_faults_that_end_it() {
-        let compared: Vec<Trial> = trials(3, 400).into_iter().filter(|trial| trial.command == Command::Compare).collect();
+        let compared: Vec<Trial> = trials(3, 400)
+            .into_iter()
+            .filter(|trial| trial.command == Command::Compare)
+            .collect();
         assert!(!compared.is_empty() && compared.iter().all(|trial| trial.fault.ends()));
     }
 }

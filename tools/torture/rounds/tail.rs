@@ -1,4 +1,5 @@
-//! Follows the `facts.jsonl` of a run in progress and keeps a copy, so that a later loss of events is detected.
+//! Follows the `facts.jsonl` of a run in progress and keeps a copy, so that a later loss of events
+//! is detected.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -30,7 +31,11 @@ impl Tail {
         let until = Arc::clone(&ended);
         let complete = Arc::clone(&is_complete);
         let path = path.to_owned();
-        Self { ended, is_complete, thread: std::thread::spawn(move || read(&path, &until, &complete)) }
+        Self {
+            ended,
+            is_complete,
+            thread: std::thread::spawn(move || read(&path, &until, &complete)),
+        }
     }
 
     /// Whether the last event has been seen.
@@ -56,7 +61,10 @@ fn read(path: &PathBuf, until: &AtomicBool, is_complete: &AtomicBool) -> Vec<u8>
             && seen.len() > before
         {
             let from = before.saturating_sub(LAST.len());
-            if seen[from..].windows(LAST.len()).any(|window| window == LAST) {
+            if seen[from..]
+                .windows(LAST.len())
+                .any(|window| window == LAST)
+            {
                 is_complete.store(true, Ordering::Relaxed);
             }
         }

@@ -1,6 +1,8 @@
 //! Step 3: the maximum rate.
 
-use super::{BURST_FACTOR, CHANGE, MAXIMUM_SECONDS, REPEATS_MAX, Search, Settings, Step, rate_of, variation};
+use super::{
+    BURST_FACTOR, CHANGE, MAXIMUM_SECONDS, REPEATS_MAX, Search, Settings, Step, rate_of, variation,
+};
 use crate::analyze::bench::{Purpose, Variation};
 use crate::analyze::load_test::model::LoadTest;
 use crate::analyze::load_test::window::Measurement;
@@ -37,12 +39,26 @@ impl<'a> Search<'a> {
 
     fn add_maximum(&mut self, settings: Settings, names_limit: bool) -> Step<'a, &'a LoadTest> {
         let changes = self.capacity(settings).changes.clone();
-        let purpose = if changes.is_empty() { Purpose::Maximum } else { Purpose::Cluster };
-        let measurement = Measurement::Maximum(if names_limit { LIMIT_SECONDS } else { MAXIMUM_SECONDS });
-        let (_, test) = self.measure(Variation { names_limit, ..variation(purpose, None, &changes, measurement) })?;
+        let purpose = if changes.is_empty() {
+            Purpose::Maximum
+        } else {
+            Purpose::Cluster
+        };
+        let measurement = Measurement::Maximum(if names_limit {
+            LIMIT_SECONDS
+        } else {
+            MAXIMUM_SECONDS
+        });
+        let (_, test) = self.measure(Variation {
+            names_limit,
+            ..variation(purpose, None, &changes, measurement)
+        })?;
         let maxima = &mut self.capacity(settings).maxima;
-        // The summary shows the range of these maxima. Only a difference as large as a burst removes one, so the range includes the noise.
-        maxima.retain(|earlier| (1.0 / BURST_FACTOR..BURST_FACTOR).contains(&(rate_of(earlier) / rate_of(test))));
+        // The summary shows the range of these maxima. Only a difference as large as a burst
+        // removes one, so the range includes the noise.
+        maxima.retain(|earlier| {
+            (1.0 / BURST_FACTOR..BURST_FACTOR).contains(&(rate_of(earlier) / rate_of(test)))
+        });
         maxima.push(test);
         Ok(test)
     }

@@ -1,4 +1,5 @@
-//! Simulates runs from a seed. Each metric has the variance and distribution that the shipped plans show.
+//! Simulates runs from a seed. Each metric has the variance and distribution that the shipped plans
+//! show.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -10,8 +11,8 @@ use crate::model::Unit;
 pub(super) enum Noise {
     /// Mean and standard deviation.
     Normal(f64, f64),
-    /// Two values and the probability of the second, each with slight noise. An outage ends when the killed node's session expires (9 s),
-    /// or later if it was the active controller (13 s).
+    /// Two values and the probability of the second, each with slight noise. An outage ends when
+    /// the killed node's session expires (9 s), or later if it was the active controller (13 s).
     TwoModes(f64, f64, f64),
     /// A number of independent events with this mean.
     Poisson(f64),
@@ -75,11 +76,26 @@ impl Random {
     }
 }
 
-/// Two variants with `runs` runs each. `rho` is the lag-1 correlation of normally distributed metrics; their variance is unchanged.
-pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<VariantRuns> {
+/// Two variants with `runs` runs each. `rho` is the lag-1 correlation of normally distributed
+/// metrics; their variance is unchanged.
+pub(super) fn variants(
+    metrics: &[SimulatedMetric],
+    runs: usize,
+    order: Order,
+    rho: f64,
+    seed: u64,
+) -> Vec<VariantRuns> {
     let mut random = Random::new(seed);
     let mut sequence: Vec<usize> = match order {
-        Order::Rounds => (0..runs).flat_map(|_| if random.uniform() < 0.5 { [0, 1] } else { [1, 0] }).collect(),
+        Order::Rounds => (0..runs)
+            .flat_map(|_| {
+                if random.uniform() < 0.5 {
+                    [0, 1]
+                } else {
+                    [1, 0]
+                }
+            })
+            .collect(),
         Order::Sequential => vec![0; runs],
     };
     sequence.resize(2 * runs, 1);
@@ -107,9 +123,18 @@ pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, r
 
 pub(super) fn variant(name: &str, runs: Vec<RunMetrics>) -> VariantRuns {
     let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
-    VariantRuns { name: name.to_owned(), settings, is_control: false, runs }
+    VariantRuns {
+        name: name.to_owned(),
+        settings,
+        is_control: false,
+        runs,
+    }
 }
 
 pub(in crate::analyze::compare) fn name(metric: &str) -> MetricName {
-    MetricName { metric: metric.to_owned(), group: None, window: "run".to_owned() }
+    MetricName {
+        metric: metric.to_owned(),
+        group: None,
+        window: "run".to_owned(),
+    }
 }

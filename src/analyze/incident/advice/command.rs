@@ -18,14 +18,21 @@ pub(in crate::analyze) struct VariedKey {
 }
 
 impl VariedKey {
-    /// Such as `acks=all`. A Kafka property has its own name, and any other key its path in the plan.
+    /// Such as `acks=all`. A Kafka property has its own name, and any other key its path in the
+    /// plan.
     fn assignment(&self) -> String {
-        let name = self.path.split_once(".config.").map_or(self.path.as_str(), |(_, property)| property.trim_matches('"'));
+        let name = self
+            .path
+            .split_once(".config.")
+            .map_or(self.path.as_str(), |(_, property)| {
+                property.trim_matches('"')
+            });
         format!("{name}={}", self.to)
     }
 }
 
-/// A setting, its value in this run, the value to try, and the arguments of `--vary` and `--along` that change it.
+/// A setting, its value in this run, the value to try, and the arguments of `--vary` and `--along`
+/// that change it.
 pub(in crate::analyze) struct Trial {
     pub(in crate::analyze) setting: &'static str,
     pub(in crate::analyze) value: Option<String>,
@@ -35,23 +42,60 @@ pub(in crate::analyze) struct Trial {
 
 impl Trial {
     /// The first change is that of the setting.
-    pub(in crate::analyze) fn new(setting: &'static str, value: Option<String>, changes: Vec<VariedKey>) -> Self {
-        Self { setting, value, new_value: changes.first().map(|change| change.to.clone()), changes }
+    pub(in crate::analyze) fn new(
+        setting: &'static str,
+        value: Option<String>,
+        changes: Vec<VariedKey>,
+    ) -> Self {
+        Self {
+            setting,
+            value,
+            new_value: changes.first().map(|change| change.to.clone()),
+            changes,
+        }
     }
 
     /// For a setting that the plan cannot always vary, or varies under another name.
     pub(in crate::analyze) fn with_new_value(self, value: impl Display) -> Self {
-        Self { new_value: Some(value.to_string()), ..self }
+        Self {
+            new_value: Some(value.to_string()),
+            ..self
+        }
     }
 
-    pub(in crate::analyze) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
-        let Self { setting, value, new_value, changes } = self;
+    pub(in crate::analyze) fn advice(
+        self,
+        settings: &Settings,
+        change: &str,
+        trade_off: &str,
+    ) -> Advice {
+        let Self {
+            setting,
+            value,
+            new_value,
+            changes,
+        } = self;
         let along = changes.iter().skip(1).map(VariedKey::assignment).collect();
-        let changes = Vec::from_iter(changes.iter().map(|VariedKey { path, from, to }| format!("{path}={from},{to}")));
-        // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
-        let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
-        let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
-        let comparable_plan = if can_compare { settings.plan.as_ref() } else { None };
+        let changes = Vec::from_iter(
+            changes
+                .iter()
+                .map(|VariedKey { path, from, to }| format!("{path}={from},{to}")),
+        );
+        // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch
+        // run.
+        let is_fixed = settings.existing().is_some()
+            && changes.iter().any(|change| change.starts_with("cluster."));
+        let can_compare = !changes.is_empty()
+            && !is_fixed
+            && settings
+                .plan
+                .as_ref()
+                .is_some_and(|plan| plan.watch.is_none());
+        let comparable_plan = if can_compare {
+            settings.plan.as_ref()
+        } else {
+            None
+        };
         let command = comparable_plan.map(|plan| {
             let path = shell_quote(&plan.source.path);
             let text = &plan.source.text;
@@ -59,30 +103,81 @@ impl Trial {
                 Some(cluster) => change.replace(&cluster.prefix, ""),
                 None => change.clone(),
             };
-            let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
-            format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
+            let varied: Vec<String> = changes
+                .iter()
+                .map(|change| shell_quote(&unprefixed(change)))
+                .collect();
+            format!(
+                "chaos compare {path}{} --vary {}{}",
+                overrides(text, &changes),
+                varied.join(" --along "),
+                additions(settings, text)
+            )
         });
-        Advice { setting: setting.to_owned(), value, new_value, along, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+        Advice {
+            setting: setting.to_owned(),
+            value,
+            new_value,
+            along,
+            change: change.to_owned(),
+            trade_off: trade_off.to_owned(),
+            command,
+        }
     }
 }
 
 /// The options that repeat each `--set` of the run, except for the keys that `changes` vary.
 fn overrides(text: &str, changes: &[String]) -> String {
-    let path = |change: &str| change.split('=').next().unwrap_or_default().replace('"', "");
+    let path = |change: &str| {
+        change
+            .split('=')
+            .next()
+            .unwrap_or_default()
+            .replace('"', "")
+    };
     let set = text.lines().filter_map(|line| line.strip_prefix(SET_MARK));
-    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", shell_quote(set))).collect()
+    set.filter(|set| changes.iter().all(|change| path(change) != path(set)))
+        .map(|set| format!(" --vary {}", shell_quote(set)))
+        .collect()
 }
 
-/// The options that repeat what the command line added to the plan. It appended their tables, so they come last.
+/// The options that repeat what the command line added to the plan. It appended their tables, so
+/// they come last.
 fn additions(settings: &Settings, text: &str) -> String {
-    let tables = |key| settings.written.get(key).and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
-    let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
+    let tables = |key| {
+        settings
+            .written
+            .get(key)
+            .and_then(toml::Value::as_array)
+            .map_or(&[][..], Vec::as_slice)
+    };
+    let added = |key, mark| {
+        tables(key).split_at(
+            tables(key)
+                .len()
+                .saturating_sub(text.lines().filter(|line| *line == mark).count()),
+        )
+    };
     let (planned, typed) = added("apps", COMMAND_MARK);
     let (_, topics) = added("topic", TOPIC_MARK);
-    let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--create-topic", topic.get("name")?.as_str()?])).flatten().collect();
-    // The user must add the permissions for an existing cluster, so that a pasted command never grants them unnoticed.
-    words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
-    let has_program = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
+    let mut words: Vec<&str> = topics
+        .iter()
+        .filter_map(|topic| Some(["--create-topic", topic.get("name")?.as_str()?]))
+        .flatten()
+        .collect();
+    // The user must add the permissions for an existing cluster, so that a pasted command never
+    // grants them unnoticed.
+    words.extend(
+        settings
+            .existing()
+            .iter()
+            .flat_map(|cluster| &cluster.options)
+            .map(String::as_str),
+    );
+    let has_program = settings
+        .plan
+        .as_ref()
+        .is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
     if has_program || !planned.is_empty() {
         words.push("--allow-exec");
     }
@@ -91,26 +186,51 @@ fn additions(settings: &Settings, text: &str) -> String {
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }
-    words.iter().map(|word| format!(" {}", shell_quote(word))).collect()
+    words
+        .iter()
+        .map(|word| format!(" {}", shell_quote(word)))
+        .collect()
 }
 
 /// The options that gave the application after `--` its keys.
 fn command_options(app: &toml::Value) -> Vec<String> {
-    let flags = [("kind", "--job"), ("writes", "--irregular"), ("restart", "--restart")];
-    let mut options = Vec::from_iter(flags.into_iter().filter(|(key, _)| app.get(key).is_some()).map(|(_, flag)| flag.to_owned()));
+    let flags = [
+        ("kind", "--job"),
+        ("writes", "--irregular"),
+        ("restart", "--restart"),
+    ];
+    let mut options = Vec::from_iter(
+        flags
+            .into_iter()
+            .filter(|(key, _)| app.get(key).is_some())
+            .map(|(_, flag)| flag.to_owned()),
+    );
     options.extend(app.get("listen").map(|port| format!("--listen={port}")));
     let security = |key| app.get("security")?.get(key);
-    options.extend(security("protocol").and_then(toml::Value::as_str).map(|protocol| format!("--security={protocol}")));
-    let files = security("certificate").and_then(toml::Value::as_array).into_iter().flatten().filter_map(toml::Value::as_str);
+    options.extend(
+        security("protocol")
+            .and_then(toml::Value::as_str)
+            .map(|protocol| format!("--security={protocol}")),
+    );
+    let files = security("certificate")
+        .and_then(toml::Value::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(toml::Value::as_str);
     options.extend(files.map(|file| format!("--certificate={file}")));
     options
 }
 
 pub(in crate::analyze) fn change(path: &str, from: impl Display, to: impl Display) -> VariedKey {
-    VariedKey { path: path.to_owned(), from: from.to_string(), to: to.to_string() }
+    VariedKey {
+        path: path.to_owned(),
+        from: from.to_string(),
+        to: to.to_string(),
+    }
 }
 
-/// The position in the plan's text of the top-level step that this one is a part of, and its arguments if it has this action.
+/// The position in the plan's text of the top-level step that this one is a part of, and its
+/// arguments if it has this action.
 pub(in crate::analyze) fn planned<'a>(
     settings: &'a Settings,
     steps: &StepLedger,
@@ -119,22 +239,44 @@ pub(in crate::analyze) fn planned<'a>(
 ) -> Option<(usize, &'a toml::Value)> {
     let first = steps.get(step);
     let root = std::iter::successors(first, |step| steps.get(step.parent?)).last()?;
-    let fired = steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
-    let mut written: Vec<_> = settings.written.get("step")?.as_array()?.iter().enumerate().collect();
+    let fired = steps
+        .steps()
+        .filter(|step| step.parent.is_none())
+        .position(|step| step.step == root.step)?;
+    let mut written: Vec<_> = settings
+        .written
+        .get("step")?
+        .as_array()?
+        .iter()
+        .enumerate()
+        .collect();
     // Steps that were skipped have no number, so the positions would not match.
     if written.iter().any(|(_, step)| step.get("if").is_some()) {
         return None;
     }
     written.order_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
-    written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
+    written
+        .get(fired)
+        .and_then(|(at, step)| Some((*at, step.get(action)?)))
 }
 
 /// Topics created with `count` are changed through the entry that they were numbered from.
 pub(in crate::analyze) fn topic_path(settings: &Settings, name: &str) -> String {
-    let prefix = settings.plan.as_ref().map(|plan| plan.prefix()).unwrap_or_default();
+    let prefix = settings
+        .plan
+        .as_ref()
+        .map(|plan| plan.prefix())
+        .unwrap_or_default();
     let name = name.strip_prefix(&prefix).unwrap_or(name);
-    let entries = settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-    let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|written| written == name);
+    let entries = settings
+        .written
+        .get("topic")
+        .and_then(toml::Value::as_array)
+        .into_iter()
+        .flatten();
+    let is_entry = entries
+        .filter_map(|entry| entry.get("name")?.as_str())
+        .any(|written| written == name);
     match name.rsplit_once('-') {
         Some((family, _)) if !is_entry => entry("topic", family),
         _ => entry("topic", name),
@@ -143,7 +285,11 @@ pub(in crate::analyze) fn topic_path(settings: &Settings, name: &str) -> String 
 
 /// The path of a named entry of a list in the plan.
 pub(in crate::analyze) fn entry(list: &str, name: &str) -> String {
-    if name.contains('.') { format!("{list}.\"{name}\"") } else { format!("{list}.{name}") }
+    if name.contains('.') {
+        format!("{list}.\"{name}\"")
+    } else {
+        format!("{list}.{name}")
+    }
 }
 
 #[cfg(test)]
@@ -157,18 +303,34 @@ mod tests {
             change("producers.p.config.\"acks\"", 1, "all"),
             change("cluster.nodes", 1, 3),
         ];
-        let advice = Trial::new("enable.idempotence", None, changes).advice(&Settings::default(), "", "");
-        assert_eq!((advice.new_value.as_deref(), advice.along.join(" ").as_str()), (Some("true"), "acks=all cluster.nodes=3"));
+        let advice =
+            Trial::new("enable.idempotence", None, changes).advice(&Settings::default(), "", "");
+        assert_eq!(
+            (advice.new_value.as_deref(), advice.along.join(" ").as_str()),
+            (Some("true"), "acks=all cluster.nodes=3")
+        );
     }
 
     #[test]
     fn a_suggested_comparison_repeats_the_overrides_that_it_does_not_vary() {
-        let text = format!("name = 'p'\nproducers = []\n{SET_MARK}cluster.nodes=5\n{SET_MARK}cluster.config.broker.session.timeout.ms=6s");
-        let settings =
-            Settings { plan: Some(std::sync::Arc::new(crate::plan::read("p.toml", &text).unwrap().plan)), ..Settings::default() };
-        let changes = vec![change("cluster.config.\"broker.session.timeout.ms\"", 6_000, 3_000)];
+        let text = format!(
+            "name = 'p'\nproducers = \
+             []\n{SET_MARK}cluster.nodes=5\n{SET_MARK}cluster.config.broker.session.timeout.ms=6s"
+        );
+        let settings = Settings {
+            plan: Some(std::sync::Arc::new(
+                crate::plan::read("p.toml", &text).unwrap().plan,
+            )),
+            ..Settings::default()
+        };
+        let changes = vec![change(
+            "cluster.config.\"broker.session.timeout.ms\"",
+            6_000,
+            3_000,
+        )];
         let advice = Trial::new("", None, changes).advice(&settings, "", "");
-        let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary 'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
+        let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary \
+                        'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
         assert_eq!(advice.command.as_deref(), Some(expected));
     }
 }

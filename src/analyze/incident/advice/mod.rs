@@ -1,4 +1,5 @@
-//! Advice: the rows of one table (`rules`) whose proof and condition hold for a client. Each row has passed an experiment.
+//! Advice: the rows of one table (`rules`) whose proof and condition hold for a client. Each row
+//! has passed an experiment.
 
 mod client_trials;
 mod cluster_trials;
@@ -60,11 +61,15 @@ enum Library {
 }
 
 enum Setting {
-    /// A setting with the same name for every client: a property of the cluster, a procedure, or a key of the plan. The trial names it.
+    /// A setting with the same name for every client: a property of the cluster, a procedure, or a
+    /// key of the plan. The trial names it.
     Common,
-    /// A client's property, with the name that the experiments' library has for it. For any other library, the advice
-    /// uses the general term `idea`.
-    Client { idea: &'static str, name: Option<(Library, &'static str)> },
+    /// A client's property, with the name that the experiments' library has for it. For any other
+    /// library, the advice uses the general term `idea`.
+    Client {
+        idea: &'static str,
+        name: Option<(Library, &'static str)>,
+    },
 }
 
 struct Rule {
@@ -74,13 +79,18 @@ struct Rule {
     setting: Setting,
     change: &'static str,
     trade_off: &'static str,
-    /// The scenarios of `make test-long ONLY=advice` that apply it, each with the setting that is printed there.
+    /// The scenarios of `make test-long ONLY=advice` that apply it, each with the setting that is
+    /// printed there.
     #[cfg_attr(not(test), expect(dead_code, reason = "a test checks that they exist"))]
     experiments: &'static [(&'static str, &'static str)],
 }
 
 impl<'a> Case<'a> {
-    pub(in crate::analyze) fn new(analysis: &'a Analysis, client: &'a str, proofs: Vec<Proven>) -> Self {
+    pub(in crate::analyze) fn new(
+        analysis: &'a Analysis,
+        client: &'a str,
+        proofs: Vec<Proven>,
+    ) -> Self {
         Self {
             analysis,
             client,
@@ -100,20 +110,35 @@ impl<'a> Case<'a> {
         let rule_advice = |rule: &Rule| {
             let mut trial = (rule.trial)(self)?;
             if let Setting::Client { idea, name } = rule.setting {
-                trial.setting = name.filter(|(library, _)| self.library() == Some(*library)).map_or(idea, |(_, name)| name);
+                trial.setting = name
+                    .filter(|(library, _)| self.library() == Some(*library))
+                    .map_or(idea, |(_, name)| name);
             }
             Some(trial.advice(&self.analysis.settings, rule.change, rule.trade_off))
         };
-        RULES.iter().filter(|rule| rule.proofs.iter().any(|proof| self.proofs.contains(proof))).filter_map(rule_advice).collect()
+        RULES
+            .iter()
+            .filter(|rule| rule.proofs.iter().any(|proof| self.proofs.contains(proof)))
+            .filter_map(rule_advice)
+            .collect()
     }
 
     fn library(&self) -> Option<Library> {
         let Analysis { settings, apps, .. } = self.analysis;
         if let Some(app) = apps.process(self.client) {
-            let mut names = app.clients.iter().filter_map(|client| client.software.as_ref());
-            return names.any(|name| name.contains("rdkafka") || name.starts_with("confluent-kafka")).then_some(Library::Librdkafka);
+            let mut names = app
+                .clients
+                .iter()
+                .filter_map(|client| client.software.as_ref());
+            return names
+                .any(|name| name.contains("rdkafka") || name.starts_with("confluent-kafka"))
+                .then_some(Library::Librdkafka);
         }
-        match settings.group(self.client).map(|group| group.engine).or_else(|| Some(settings.consumer_group(self.client)?.engine))? {
+        match settings
+            .group(self.client)
+            .map(|group| group.engine)
+            .or_else(|| Some(settings.consumer_group(self.client)?.engine))?
+        {
             EngineKind::Native => Some(Library::Native),
             EngineKind::Librdkafka => Some(Library::Librdkafka),
             EngineKind::Java => None,
@@ -122,10 +147,21 @@ impl<'a> Case<'a> {
 }
 
 /// A trial that lowers a property. It has no change unless `lower` returns a smaller value.
-fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
+fn lowered(
+    owner: &str,
+    property: Property,
+    value: Option<i64>,
+    lower: impl Fn(i64) -> i64,
+) -> Trial {
     let path = format!("{owner}.config.\"{}\"", property.name);
-    let changes = value.filter(|value| lower(*value) < *value).map(|value| change(&path, value, lower(value)));
-    Trial::new(property.name, value.map(|value| value.to_string()), changes.into_iter().collect())
+    let changes = value
+        .filter(|value| lower(*value) < *value)
+        .map(|value| change(&path, value, lower(value)));
+    Trial::new(
+        property.name,
+        value.map(|value| value.to_string()),
+        changes.into_iter().collect(),
+    )
 }
 
 /// `None` if the value is known, and cannot be lowered.
@@ -147,22 +183,46 @@ mod tests {
     #[test]
     fn every_rule_has_an_experiment_and_every_experiment_a_rule() {
         let mut defined = BTreeSet::new();
-        for text in [include_str!("../../../../tests/data/blind/scenarios.toml"), include_str!("../../../../tests/data/advice.toml")] {
+        for text in [
+            include_str!("../../../../tests/data/blind/scenarios.toml"),
+            include_str!("../../../../tests/data/advice.toml"),
+        ] {
             let table: toml::Table = text.parse().unwrap();
             for scenario in table.values().flat_map(|list| list.as_array().unwrap()) {
-                let settings = scenario.get("advice").into_iter().flat_map(|list| list.as_array().unwrap());
-                defined.extend(settings.map(|setting| format!("{}: {}", scenario["name"].as_str().unwrap(), setting.as_str().unwrap())));
+                let settings = scenario
+                    .get("advice")
+                    .into_iter()
+                    .flat_map(|list| list.as_array().unwrap());
+                defined.extend(settings.map(|setting| {
+                    format!(
+                        "{}: {}",
+                        scenario["name"].as_str().unwrap(),
+                        setting.as_str().unwrap()
+                    )
+                }));
             }
         }
         let mut named = BTreeSet::new();
         for rule in RULES {
-            assert!(!rule.experiments.is_empty() && !rule.proofs.is_empty(), "{}", rule.change);
+            assert!(
+                !rule.experiments.is_empty() && !rule.proofs.is_empty(),
+                "{}",
+                rule.change
+            );
             if let super::Setting::Client { idea, name } = rule.setting {
                 let printed = name.map_or(idea, |(_, name)| name);
-                assert!(rule.experiments.iter().all(|(_, setting)| *setting == printed), "no experiment has tested {printed}");
+                assert!(
+                    rule.experiments
+                        .iter()
+                        .all(|(_, setting)| *setting == printed),
+                    "no experiment has tested {printed}"
+                );
             }
             for (scenario, setting) in rule.experiments {
-                assert!(named.insert(format!("{scenario}: {setting}")), "{scenario}: {setting} tests only one rule");
+                assert!(
+                    named.insert(format!("{scenario}: {setting}")),
+                    "{scenario}: {setting} tests only one rule"
+                );
             }
         }
         assert_eq!(named, defined);

@@ -1,7 +1,10 @@
-//! All advice on incidents and damage, the most effective first. `docs/advice.md` has the results of the experiments.
+//! All advice on incidents and damage, the most effective first. `docs/advice.md` has the results
+//! of the experiments.
 
 use super::Library::{Librdkafka, Native};
-use super::Proven::{Damage, OffsetsReplicas, Outage, Pause, PeriodicRefresh, Reprocessed, RequestTimeout};
+use super::Proven::{
+    Damage, OffsetsReplicas, Outage, Pause, PeriodicRefresh, Reprocessed, RequestTimeout,
+};
 use super::Setting::{Client, Common};
 use super::{Rule, client_trials, cluster_trials};
 use crate::analyze::incident::damage::model::DamageCause;
@@ -12,9 +15,13 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Damage(DamageCause::AcksBeforeReplication)],
         trial: client_trials::all_acks,
-        setting: Client { idea: "acknowledgements", name: Some((Native, "acks")) },
+        setting: Client {
+            idea: "acknowledgements",
+            name: Some((Native, "acks")),
+        },
         change: "Make the producer wait for all in-sync replicas.",
-        trade_off: "Writes wait for the slowest of them. Two copies are certain only with min.insync.replicas=2.",
+        trade_off: "Writes wait for the slowest of them. Two copies are certain only with \
+                    min.insync.replicas=2.",
         experiments: &[("acks-1-loss", "acks")],
     },
     Rule {
@@ -29,8 +36,10 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Damage(DamageCause::PowerLoss)],
         trial: cluster_trials::eligible_leaders,
         setting: Common,
-        change: "Use eligible leader replicas (Kafka 4.1 and later), so that a replica with every acknowledged record takes over.",
-        trade_off: "The partition stays offline until such a replica returns. An upgraded cluster must enable the feature.",
+        change: "Use eligible leader replicas (Kafka 4.1 and later), so that a replica with every \
+                 acknowledged record takes over.",
+        trade_off: "The partition stays offline until such a replica returns. An upgraded cluster \
+                    must enable the feature.",
         experiments: &[("power-loss", "Kafka version")],
     },
     Rule {
@@ -42,7 +51,11 @@ pub(super) const RULES: &[Rule] = &[
         experiments: &[("power-loss", "flush.messages")],
     },
     Rule {
-        proofs: &[Outage(Why::NoLeader), Outage(Why::BelowMinIsr), Damage(DamageCause::DiskReplaced)],
+        proofs: &[
+            Outage(Why::NoLeader),
+            Outage(Why::BelowMinIsr),
+            Damage(DamageCause::DiskReplaced),
+        ],
         trial: cluster_trials::spare_replica,
         setting: Common,
         change: "Add a replica, and take a broker down only while the ISR is full.",
@@ -57,27 +70,47 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[OffsetsReplicas],
         trial: cluster_trials::offsets_replicas,
         setting: Common,
-        change: "It applies when __consumer_offsets is created, so an existing topic needs a reassignment.",
+        change: "It applies when __consumer_offsets is created, so an existing topic needs a \
+                 reassignment.",
         trade_off: "Each commit waits for those replicas.",
         experiments: &[("billing", "offsets.topic.replication.factor")],
     },
     Rule {
-        proofs: &[Damage(DamageCause::RetryWithoutIdempotence), Damage(DamageCause::RequestsInFlight)],
+        proofs: &[
+            Damage(DamageCause::RetryWithoutIdempotence),
+            Damage(DamageCause::RequestsInFlight),
+        ],
         trial: client_trials::idempotence,
-        setting: Client { idea: "idempotence", name: Some((Native, "enable.idempotence")) },
+        setting: Client {
+            idea: "idempotence",
+            name: Some((Native, "enable.idempotence")),
+        },
         change: "Turn it on so that the leader accepts each batch once, and in order.",
-        trade_off: "It needs the acknowledgement of all in-sync replicas, and limits the requests in flight.",
-        experiments: &[("duplicates-without-idempotence", "enable.idempotence"), ("in-flight", "enable.idempotence")],
+        trade_off: "It needs the acknowledgement of all in-sync replicas, and limits the requests \
+                    in flight.",
+        experiments: &[
+            ("duplicates-without-idempotence", "enable.idempotence"),
+            ("in-flight", "enable.idempotence"),
+        ],
     },
     Rule {
-        proofs: &[Damage(DamageCause::RequestsInFlight), Outage(Why::OutOfSequence)],
+        proofs: &[
+            Damage(DamageCause::RequestsInFlight),
+            Outage(Why::OutOfSequence),
+        ],
         trial: client_trials::one_request_in_flight,
-        setting: Client { idea: "requests in flight", name: Some((Native, "max.in.flight.requests.per.connection")) },
+        setting: Client {
+            idea: "requests in flight",
+            name: Some((Native, "max.in.flight.requests.per.connection")),
+        },
         change: "Allow only one, so that no batch can overtake another.",
         trade_off: "Each request then waits for the previous response.",
         experiments: &[
             ("in-flight", "max.in.flight.requests.per.connection"),
-            ("first-batch-overtaken", "max.in.flight.requests.per.connection"),
+            (
+                "first-batch-overtaken",
+                "max.in.flight.requests.per.connection",
+            ),
         ],
     },
     Rule {
@@ -91,7 +124,10 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Damage(DamageCause::OffsetReset)],
         trial: client_trials::reset_to_earliest,
-        setting: Client { idea: "offset reset", name: Some((Librdkafka, "auto.offset.reset")) },
+        setting: Client {
+            idea: "offset reset",
+            name: Some((Librdkafka, "auto.offset.reset")),
+        },
         change: "A partition without a valid committed offset is then read from its start.",
         trade_off: "A group that loses its offsets reprocesses the whole topic.",
         experiments: &[("latest", "auto.offset.reset")],
@@ -124,7 +160,8 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Outage(Why::NoMajority)],
         trial: cluster_trials::more_controllers,
         setting: Common,
-        change: "Keep a majority running: three controllers tolerate one failure, and five tolerate two.",
+        change: "Keep a majority running: three controllers tolerate one failure, and five \
+                 tolerate two.",
         trade_off: "Every metadata change waits for more nodes.",
         experiments: &[("quorum-lost", "controllers")],
     },
@@ -155,15 +192,24 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[RequestTimeout],
         trial: client_trials::request_timeout,
-        setting: Client { idea: "request timeout", name: Some((Native, "request.timeout.ms")) },
+        setting: Client {
+            idea: "request timeout",
+            name: Some((Native, "request.timeout.ms")),
+        },
         change: "Lower it so that the client gives up a silent connection sooner.",
         trade_off: "Slow requests are retried, which duplicates records without idempotence.",
-        experiments: &[("half-open", "request.timeout.ms"), ("leader-frozen", "request.timeout.ms")],
+        experiments: &[
+            ("half-open", "request.timeout.ms"),
+            ("leader-frozen", "request.timeout.ms"),
+        ],
     },
     Rule {
         proofs: &[Outage(Why::NotRefreshed)],
         trial: client_trials::rebootstrap,
-        setting: Client { idea: "metadata recovery", name: Some((Native, "metadata.recovery.strategy")) },
+        setting: Client {
+            idea: "metadata recovery",
+            name: Some((Native, "metadata.recovery.strategy")),
+        },
         change: "The producer then returns to bootstrap.servers when every known broker is down.",
         trade_off: "The bootstrap addresses must stay valid.",
         experiments: &[("all-known-brokers-replaced", "metadata.recovery.strategy")],
@@ -171,7 +217,10 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[PeriodicRefresh],
         trial: client_trials::metadata_age,
-        setting: Client { idea: "metadata refresh interval", name: Some((Native, "metadata.max.age.ms")) },
+        setting: Client {
+            idea: "metadata refresh interval",
+            name: Some((Native, "metadata.max.age.ms")),
+        },
         change: "Lower it to discover changes that cause no error sooner.",
         trade_off: "Every client sends one Metadata request per period.",
         experiments: &[("topic-grown", "metadata.max.age.ms")],
@@ -179,7 +228,10 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Pause(Cause::StaleClientMetadata)],
         trial: client_trials::member_metadata_age,
-        setting: Client { idea: "metadata refresh interval", name: Some((Librdkafka, "topic.metadata.refresh.interval.ms")) },
+        setting: Client {
+            idea: "metadata refresh interval",
+            name: Some((Librdkafka, "topic.metadata.refresh.interval.ms")),
+        },
         change: "Lower it to discover new partitions sooner.",
         trade_off: "Every member sends one Metadata request per period.",
         experiments: &[("late", "topic.metadata.refresh.interval.ms")],
@@ -187,7 +239,10 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Pause(Cause::MaxPollInterval)],
         trial: client_trials::smaller_polls,
-        setting: Client { idea: "records per poll", name: None },
+        setting: Client {
+            idea: "records per poll",
+            name: None,
+        },
         change: "Lower it so that a batch is processed well within max.poll.interval.ms.",
         trade_off: "Members poll and commit more often.",
         experiments: &[("expelled", "records per poll")],
@@ -195,9 +250,12 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Pause(Cause::MemberSessionTimeout)],
         trial: client_trials::member_session_timeout,
-        setting: Client { idea: "session timeout", name: Some((Librdkafka, "session.timeout.ms")) },
-        change: "Lower it to reassign a failed member's partitions sooner, but not below the brokers' group.min.session.timeout.ms (6 s by \
-                 default).",
+        setting: Client {
+            idea: "session timeout",
+            name: Some((Librdkafka, "session.timeout.ms")),
+        },
+        change: "Lower it to reassign a failed member's partitions sooner, but not below the \
+                 brokers' group.min.session.timeout.ms (6 s by default).",
         trade_off: "A pause or network delay longer than the timeout causes a rebalance.",
         experiments: &[("crashed", "session.timeout.ms")],
     },
@@ -205,16 +263,21 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Pause(Cause::MemberSessionTimeout)],
         trial: cluster_trials::group_session_timeout,
         setting: Common,
-        change: "Lower it on the brokers, together with group.consumer.min.session.timeout.ms, to reassign a failed member's partitions \
-                 sooner. Keep it above group.consumer.heartbeat.interval.ms (5 s by default), or the brokers do not start. The group \
-                 property consumer.session.timeout.ms sets it for one group, down to that minimum.",
+        change: "Lower it on the brokers, together with group.consumer.min.session.timeout.ms, to \
+                 reassign a failed member's partitions sooner. Keep it above \
+                 group.consumer.heartbeat.interval.ms (5 s by default), or the brokers do not \
+                 start. The group property consumer.session.timeout.ms sets it for one group, \
+                 down to that minimum.",
         trade_off: "A pause or network delay longer than the timeout causes a rebalance.",
         experiments: &[("kip848", "group.consumer.session.timeout.ms")],
     },
     Rule {
         proofs: &[Pause(Cause::Rebalance)],
         trial: client_trials::heartbeat_interval,
-        setting: Client { idea: "heartbeat interval", name: Some((Librdkafka, "heartbeat.interval.ms")) },
+        setting: Client {
+            idea: "heartbeat interval",
+            name: Some((Librdkafka, "heartbeat.interval.ms")),
+        },
         change: "Lower it so that members learn of a rebalance sooner.",
         trade_off: "Members send more heartbeats.",
         experiments: &[("cooperative", "heartbeat.interval.ms")],
@@ -222,7 +285,10 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Pause(Cause::MemberDown)],
         trial: client_trials::dynamic_membership,
-        setting: Client { idea: "static membership", name: Some((Librdkafka, "group.instance.id")) },
+        setting: Client {
+            idea: "static membership",
+            name: Some((Librdkafka, "group.instance.id")),
+        },
         change: "Remove it if other members should take over during a restart.",
         trade_off: "Each restart then causes two rebalances and moves partitions.",
         experiments: &[("static", "group.instance.id")],
@@ -230,10 +296,14 @@ pub(super) const RULES: &[Rule] = &[
     Rule {
         proofs: &[Pause(Cause::StateLoad)],
         trial: client_trials::cooperative_assignor,
-        setting: Client { idea: "assignor", name: Some((Librdkafka, "partition.assignment.strategy")) },
-        change: "Use the cooperative-sticky assignor so that members keep the partitions that do not move.",
-        trade_off: "A partition that moves waits for a second rebalance. librdkafka cannot mix it with an eager assignor, so stop all \
-                    members for the change.",
+        setting: Client {
+            idea: "assignor",
+            name: Some((Librdkafka, "partition.assignment.strategy")),
+        },
+        change: "Use the cooperative-sticky assignor so that members keep the partitions that do \
+                 not move.",
+        trade_off: "A partition that moves waits for a second rebalance. librdkafka cannot mix it \
+                    with an eager assignor, so stop all members for the change.",
         experiments: &[("stateful", "partition.assignment.strategy")],
     },
     Rule {
@@ -256,7 +326,8 @@ pub(super) const RULES: &[Rule] = &[
         proofs: &[Pause(Cause::OpenTransaction)],
         trial: client_trials::transaction_timeout,
         setting: Common,
-        change: "Lower the writer's transaction.timeout.ms to abort an abandoned transaction sooner.",
+        change: "Lower the writer's transaction.timeout.ms to abort an abandoned transaction \
+                 sooner.",
         trade_off: "A writer that stalls for longer is fenced.",
         experiments: &[("abandoned", "transaction.timeout")],
     },

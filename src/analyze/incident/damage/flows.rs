@@ -15,15 +15,28 @@ const INPUT_TIME_ERROR: Duration = Duration::from_secs(5);
 /// One finding for each cause. Records whose cause the history does not show are left out.
 pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
     let mut findings: Vec<DamageFinding> = Vec::new();
-    for finding in flow.findings.iter().filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once) {
+    for finding in flow
+        .findings
+        .iter()
+        .filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once)
+    {
         let mut flow_apps = apps.iter().filter(|app| flow.apps.contains(&app.name));
-        let Some((app, (kind, cause, why))) = flow_apps.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
+        let Some((app, (kind, cause, why))) =
+            flow_apps.find_map(|app| Some((app, explain(finding, app)?)))
+        else {
+            continue;
+        };
         match findings.iter_mut().find(|known| {
-            known.cause == cause && known.incidents.is_empty() == finding.incident.is_none() && known.group.as_ref() == Some(&app.name)
+            known.cause == cause
+                && known.incidents.is_empty() == finding.incident.is_none()
+                && known.group.as_ref() == Some(&app.name)
         }) {
             Some(known) => {
                 known.records += finding.records.count;
-                if let Some(incident) = finding.incident.filter(|incident| !known.incidents.contains(incident)) {
+                if let Some(incident) = finding
+                    .incident
+                    .filter(|incident| !known.incidents.contains(incident))
+                {
                     if known.incidents.len() == 1 {
                         known.why += ", and the same happened later";
                     }
@@ -40,13 +53,20 @@ pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
 }
 
 fn explain(
-    AttributedFinding { records, incident, is_at_final_stop }: &AttributedFinding,
+    AttributedFinding {
+        records,
+        incident,
+        is_at_final_stop,
+    }: &AttributedFinding,
     app: &App,
 ) -> Option<(Harm, DamageCause, String)> {
     let moment = |ms: i64| format!("{} s", seconds(ms * 1_000));
     if *is_at_final_stop {
         let at = moment(app.final_stop_ms?);
-        let why = format!("it had committed their offsets, but written no outputs for them, when the final stop ended it at {at}");
+        let why = format!(
+            "it had committed their offsets, but written no outputs for them, when the final stop \
+             ended it at {at}"
+        );
         return Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why));
     }
     if incident.is_none() {
@@ -54,30 +74,48 @@ fn explain(
     }
     let (first_ms, last_ms) = records.first_ms.zip(records.last_ms)?;
     let margin_ms = INPUT_TIME_ERROR.as_millis() as i64;
-    // Only the end of a process after the last of these inputs was sent can have lost or repeated all of them.
-    let exit = app.exits.iter().find(|exit| exit.at_ms + margin_ms >= last_ms);
-    let early = app.early_commits.iter().find(|waited| waited.start <= last_ms + margin_ms && first_ms <= waited.end);
+    // Only the end of a process after the last of these inputs was sent can have lost or repeated
+    // all of them.
+    let exit = app
+        .exits
+        .iter()
+        .find(|exit| exit.at_ms + margin_ms >= last_ms);
+    let early = app
+        .early_commits
+        .iter()
+        .find(|waited| waited.start <= last_ms + margin_ms && first_ms <= waited.end);
     match (records.kind, early, exit) {
         (FindingKind::Missing, Some(waited), _) => {
             let [since, at] = [waited.start, waited.end].map(moment);
-            let mut why = format!("it committed offsets at {at}, although its writes had been unacknowledged since {since}");
+            let mut why = format!(
+                "it committed offsets at {at}, although its writes had been unacknowledged since \
+                 {since}"
+            );
             if let Some(exit) = exit {
                 why += &format!("; its process ended at {}", moment(exit.at_ms));
             }
             Some((Harm::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
         }
-        (FindingKind::Missing, None, Some(exit)) if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) => {
-            let why = format!("it had committed their offsets, but written no outputs for them, when it ended at {}", moment(exit.at_ms));
+        (FindingKind::Missing, None, Some(exit))
+            if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) =>
+        {
+            let why = format!(
+                "it had committed their offsets, but written no outputs for them, when it ended \
+                 at {}",
+                moment(exit.at_ms)
+            );
             Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why))
         }
         (FindingKind::Duplicated, _, Some(exit)) => {
-            let replay =
-                app.resumed.iter().find(|resumed| resumed.at_ms >= exit.at_ms && resumed.what.offset < resumed.what.previous_position)?;
+            let replay = app.resumed.iter().find(|resumed| {
+                resumed.at_ms >= exit.at_ms && resumed.what.offset < resumed.what.previous_position
+            })?;
             let [ended, resumed] = [exit.at_ms, replay.at_ms].map(moment);
             let partition = &replay.what.partition;
             let back = replay.what.previous_position.abs_diff(replay.what.offset);
             let why = format!(
-                "it read them again: after its end at {ended}, it resumed {partition} at {resumed}, {} before its last position",
+                "it read them again: after its end at {ended}, it resumed {partition} at \
+                 {resumed}, {} before its last position",
                 counted(back as usize, "offset")
             );
             Some((Harm::Duplicated, DamageCause::ReplayAfterCrash, why))

@@ -80,7 +80,8 @@ pub(crate) struct Damage {
     #[serde(skip)]
     pub(crate) is_planned: bool,
     pub(crate) explanation: String,
-    /// This and `why` are the parts of the explanation. Without a cause, `why` is an observation or empty.
+    /// This and `why` are the parts of the explanation. Without a cause, `why` is an observation or
+    /// empty.
     #[serde(skip)]
     pub(crate) effect: String,
     #[serde(skip)]

@@ -45,14 +45,18 @@ pub(crate) struct AppBehaviour {
 
 impl OutageExplainer<'_> {
     pub(crate) fn is_application(&self, interval: &OutageInterval) -> bool {
-        self.behaviours.contains_key(owner_of(self.intervals.groups.name(interval.pair.group)))
+        self.behaviours
+            .contains_key(owner_of(self.intervals.groups.name(interval.pair.group)))
     }
 
-    /// Whether the topic or client that a step names is that of the outage. Plans often apply the same step to several in turn.
+    /// Whether the topic or client that a step names is that of the outage. Plans often apply the
+    /// same step to several in turn.
     pub(crate) fn targets(&self, subject: &Subject, interval: &OutageInterval) -> Option<bool> {
         let client = owner_of(self.intervals.groups.name(interval.pair.group));
         let Some(behaviour) = self.behaviours.get(client) else {
-            return Some(subject.guarded_topic()? == self.intervals.topics.name(interval.pair.topic));
+            return Some(
+                subject.guarded_topic()? == self.intervals.topics.name(interval.pair.topic),
+            );
         };
         match subject {
             Subject::Topic { name, .. } => Some(behaviour.topics.contains(name)),
@@ -61,12 +65,26 @@ impl OutageExplainer<'_> {
         }
     }
 
-    pub(super) fn application_candidates(&self, interval: &OutageInterval, outage: &Range<i64>) -> Vec<CandidateReason> {
+    pub(super) fn application_candidates(
+        &self,
+        interval: &OutageInterval,
+        outage: &Range<i64>,
+    ) -> Vec<CandidateReason> {
         let group = self.intervals.groups.name(interval.pair.group);
-        let Some(behaviour) = self.behaviours.get(owner_of(group)) else { return Vec::new() };
-        let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);
+        let Some(behaviour) = self.behaviours.get(owner_of(group)) else {
+            return Vec::new();
+        };
+        let partition = (
+            self.intervals.topics.name(interval.pair.topic).to_owned(),
+            interval.pair.partition,
+        );
         let (ended_us, why, first, specific) = match app_of_reader(group) {
-            Some(_) => (behaviour.all_ended_us, Why::OfGroup, Some(&behaviour.commits), behaviour.reads.get(&partition)),
+            Some(_) => (
+                behaviour.all_ended_us,
+                Why::OfGroup,
+                Some(&behaviour.commits),
+                behaviour.reads.get(&partition),
+            ),
             None => {
                 let instance = &interval.pair.producer;
                 (
@@ -79,17 +97,31 @@ impl OutageExplainer<'_> {
         };
 
         let mut candidates = Vec::new();
-        let mut add = |rank, during: &Range<i64>, reason| candidates.extend(CandidateReason::during(rank, during, reason, outage));
+        let mut add = |rank, during: &Range<i64>, reason| {
+            candidates.extend(CandidateReason::during(rank, during, reason, outage))
+        };
         // A process that never ran again explains only an outage that never ended.
         if let Some(ended_us) = ended_us
             && interval.first_ok_us.is_none()
         {
-            add(Rank::Ended, &(ended_us..i64::MAX), reason(Cause::MemberDown, Layer::Delivery, None, why));
+            add(
+                Rank::Ended,
+                &(ended_us..i64::MAX),
+                reason(Cause::MemberDown, Layer::Delivery, None, why),
+            );
         }
-        for (during, reason) in [first, Some(&behaviour.common), specific].into_iter().flatten().flatten() {
+        for (during, reason) in [first, Some(&behaviour.common), specific]
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
             let rank = match reason.why {
                 Why::InTransaction => Rank::InTransaction,
-                Why::Loop(_) | Why::NoResponse(_) | Why::LateResponse(_) | Why::NoCoordinator | Why::OfGroup => Rank::ApplicationState,
+                Why::Loop(_)
+                | Why::NoResponse(_)
+                | Why::LateResponse(_)
+                | Why::NoCoordinator
+                | Why::OfGroup => Rank::ApplicationState,
                 _ => Rank::ApplicationCause,
             };
             add(rank, during, *reason);
@@ -103,10 +135,15 @@ impl OutageExplainer<'_> {
         for (during, reason) in &behaviour.while_idle {
             add(Rank::Starting, during, *reason);
         }
-        // This has almost the lowest rank, so it gets only the time in which the application did nothing else.
+        // This has almost the lowest rank, so it gets only the time in which the application did
+        // nothing else.
         add(Rank::NotAsking, outage, IDLE);
         for block in self.other_blocks(group, outage) {
-            candidates.extend(CandidateReason::from_segment(Rank::OtherPartition, block, outage));
+            candidates.extend(CandidateReason::from_segment(
+                Rank::OtherPartition,
+                block,
+                outage,
+            ));
         }
         candidates
     }
@@ -114,8 +151,15 @@ impl OutageExplainer<'_> {
     /// Whether the segment's reason is that of the outage's own partition.
     pub(crate) fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
         let needs_followers = self.needs_followers(self.intervals.groups.name(interval.pair.group));
-        let is_same = |block: &OutageSegment| block.reason == segment.reason && block.clipped(segment.from_us, segment.until_us).is_some();
-        self.wait(interval).is_some_and(|wait| self.blocks(wait.partition, needs_followers).iter().any(is_same))
+        let is_same = |block: &OutageSegment| {
+            block.reason == segment.reason
+                && block.clipped(segment.from_us, segment.until_us).is_some()
+        };
+        self.wait(interval).is_some_and(|wait| {
+            self.blocks(wait.partition, needs_followers)
+                .iter()
+                .any(is_same)
+        })
     }
 
     /// One blocked partition can stop a whole application, as when it is part of a transaction.
@@ -126,11 +170,17 @@ impl OutageExplainer<'_> {
             if owner_of(waiting_group) != owner_of(group) {
                 continue;
             }
-            let is_concurrent =
-                |wait: &&super::Wait| wait.from_us < outage.end && wait.until_us.is_none_or(|until_us| outage.start < until_us);
+            let is_concurrent = |wait: &&super::Wait| {
+                wait.from_us < outage.end
+                    && wait.until_us.is_none_or(|until_us| outage.start < until_us)
+            };
             for wait in waits.iter().filter(is_concurrent) {
                 let blocks = self.blocks(wait.partition, self.needs_followers(waiting_group));
-                segments.extend(blocks.iter().filter_map(|block| block.clipped(outage.start, outage.end)));
+                segments.extend(
+                    blocks
+                        .iter()
+                        .filter_map(|block| block.clipped(outage.start, outage.end)),
+                );
             }
         }
         segments

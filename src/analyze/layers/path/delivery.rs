@@ -1,4 +1,5 @@
-//! Explains time in which the client knew the partition's working leader, but records were still not acknowledged.
+//! Explains time in which the client knew the partition's working leader, but records were still
+//! not acknowledged.
 
 use std::ops::RangeInclusive;
 
@@ -18,7 +19,8 @@ use crate::record::layer_events::Layer;
 /// Clients retry and reconnect within this time: one second by default, plus jitter.
 pub(super) const BACKOFF_US: i64 = 1_300_000;
 
-/// A shorter interval holds too few samples of the leader's log to show whether requests reached it.
+/// A shorter interval holds too few samples of the leader's log to show whether requests reached
+/// it.
 const SAMPLED_MIN_US: i64 = 2_500_000;
 
 /// A delay that begins within this time of a change belongs to the incident of that change.
@@ -45,18 +47,34 @@ impl Walk<'_> {
     pub(super) fn deliver(&mut self, update: Option<Update<'_>>) {
         let layers = self.layers;
         let partition = self.wait.partition;
-        let Some(leader) = layers.log.state_at(partition, self.at_us).and_then(|state| state.leader) else {
+        let Some(leader) = layers
+            .log
+            .state_at(partition, self.at_us)
+            .and_then(|state| state.leader)
+        else {
             return self.blame(UNOBSERVED, self.limit_us);
         };
         let errors = self.brokers_errors(self.at_us - BACKOFF_US..=self.limit_us);
         let has_sequence_errors = errors.iter().any(|error| error.code == OUT_OF_ORDER);
-        let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, partition, self.wait.producer_key) } else { Vec::new() };
+        let loops = if has_sequence_errors {
+            stuck::retry_loops(&layers.clients, partition, self.wait.producer_key)
+        } else {
+            Vec::new()
+        };
         for error in errors.iter().filter(|error| error.node == leader) {
             let mut rejected = rejection(leader, error.code);
-            let mut origin = self.settling(update).map_or(Origin::at(None, self.at_us), |update| update.origin);
+            let mut origin = self
+                .settling(update)
+                .map_or(Origin::at(None, self.at_us), |update| update.origin);
             if error.code == OUT_OF_ORDER {
-                // After any other error, the batches behind the rejected one get a few sequence errors. Only a retry loop is a cause.
-                let Some(retries) = loops.iter().find(|retries| retries.during.contains(&error.time_us)) else { continue };
+                // After any other error, the batches behind the rejected one get a few sequence
+                // errors. Only a retry loop is a cause.
+                let Some(retries) = loops
+                    .iter()
+                    .find(|retries| retries.during.contains(&error.time_us))
+                else {
+                    continue;
+                };
                 rejected = retries.reason();
                 origin = Origin::at(None, *retries.during.start());
             }
@@ -71,8 +89,16 @@ impl Walk<'_> {
     /// The client's errors on this partition, without those that the proxy injected.
     pub(super) fn brokers_errors(&self, during: RangeInclusive<i64>) -> Vec<BatchError> {
         let group = self.layers.index.group_name(self.wait.producer_key.group);
-        let mut errors = self.layers.clients.errors(self.wait.partition, self.wait.producer_key, during);
-        errors.retain(|error| !self.layers.interruptions.is_injected(group, error.code, error.time_us));
+        let mut errors =
+            self.layers
+                .clients
+                .errors(self.wait.partition, self.wait.producer_key, during);
+        errors.retain(|error| {
+            !self
+                .layers
+                .interruptions
+                .is_injected(group, error.code, error.time_us)
+        });
         errors
     }
 
@@ -84,34 +110,80 @@ impl Walk<'_> {
     fn without_response(&mut self, leader: BrokerId, update: Option<Update<'_>>, to_us: i64) {
         let layers = self.layers;
         let wait = self.wait;
-        let state = if self.needs_followers { layers.log.state_at(wait.partition, self.at_us) } else { None };
+        let state = if self.needs_followers {
+            layers.log.state_at(wait.partition, self.at_us)
+        } else {
+            None
+        };
         let isr = state.map_or(&[][..], |state| layers.index.nodes(state.isr));
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();
         let is_sampled = to_us - self.at_us > SAMPLED_MIN_US;
         let flow = layers.ends.flow(wait.partition, leader, self.at_us, to_us);
         // The replica that the samples of this time found behind.
-        let slow = || match self.explainer.replication.slow_replicas(&(self.at_us..to_us))[..] {
+        let slow = || match self
+            .explainer
+            .replication
+            .slow_replicas(&(self.at_us..to_us))[..]
+        {
             [replica] => Some(replica.broker).filter(|broker| isr.contains(broker)),
             _ => None,
         };
         if flow == AppendProgress::Uncommitted && is_sampled && !followers.is_empty() {
-            let follower = if let [only] = followers[..] { Some(only) } else { slow().filter(|broker| *broker != leader) };
-            return self.blame(reason(Cause::FollowerLag, Layer::Delivery, follower, Why::NotReplicated), to_us);
+            let follower = if let [only] = followers[..] {
+                Some(only)
+            } else {
+                slow().filter(|broker| *broker != leader)
+            };
+            return self.blame(
+                reason(
+                    Cause::FollowerLag,
+                    Layer::Delivery,
+                    follower,
+                    Why::NotReplicated,
+                ),
+                to_us,
+            );
         }
         if flow == AppendProgress::Lagging {
-            let node = if followers.is_empty() { Some(leader) } else { slow() };
-            return self.blame(reason(Cause::SlowBroker, Layer::Delivery, node, Why::SlowCommits), to_us);
+            let node = if followers.is_empty() {
+                Some(leader)
+            } else {
+                slow()
+            };
+            return self.blame(
+                reason(Cause::SlowBroker, Layer::Delivery, node, Why::SlowCommits),
+                to_us,
+            );
         }
-        let ended = layers.clients.connections_ended(self.client.unwrap_or(wait.producer_key), self.at_us..=to_us);
-        if let Some(timeout) = ended.filter(|ended| ended.node == leader && ended.is_timeout).last() {
-            self.blame(reason(Cause::UnreachableLeader, Layer::Route, Some(leader), Why::TimedOut), timeout.time_us);
+        let ended = layers
+            .clients
+            .connections_ended(self.client.unwrap_or(wait.producer_key), self.at_us..=to_us);
+        if let Some(timeout) = ended
+            .filter(|ended| ended.node == leader && ended.is_timeout)
+            .last()
+        {
+            self.blame(
+                reason(
+                    Cause::UnreachableLeader,
+                    Layer::Route,
+                    Some(leader),
+                    Why::TimedOut,
+                ),
+                timeout.time_us,
+            );
         }
         let unknown = if flow == AppendProgress::Idle && is_sampled {
             reason(Cause::Unknown, Layer::Route, Some(leader), Why::NotAppended)
         } else {
-            Reason { node: Some(leader), ..UNOBSERVED }
+            Reason {
+                node: Some(leader),
+                ..UNOBSERVED
+            }
         };
-        let earlier = self.settling(update).map(|update| update.origin).or(self.segments.last().map(|last| last.origin));
+        let earlier = self
+            .settling(update)
+            .map(|update| update.origin)
+            .or(self.segments.last().map(|last| last.origin));
         let origin = match earlier {
             Some(origin) if !is_sampled => origin,
             _ => Origin::at(Some(leader), self.at_us),

@@ -16,10 +16,26 @@ fn observation(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
         3 => stream.serves(3, MOVED, None, at_ms),
         4 => stream.serves(3, MOVED, Some(6), at_ms),
         5 => stream.learned(STEADY, MOVED, node, 4, at_ms),
-        6 => stream.requested(STEADY, CompletedRequest { node, reason: "age", outcome: "updated", took_ms: 3, version: 4 }, at_ms),
+        6 => stream.requested(
+            STEADY,
+            CompletedRequest {
+                node,
+                reason: "age",
+                outcome: "updated",
+                took_ms: 3,
+                version: 4,
+            },
+            at_ms,
+        ),
         7 => stream.requested(
             STEADY,
-            CompletedRequest { node, reason: "disconnect", outcome: "timed_out", took_ms: 2_000, version: 2 },
+            CompletedRequest {
+                node,
+                reason: "disconnect",
+                outcome: "timed_out",
+                took_ms: 2_000,
+                version: 2,
+            },
             at_ms,
         ),
         8 => stream.routed(STEADY, 3, at_ms),
@@ -47,26 +63,57 @@ proptest! {
     ) {
         observations.sort_by_key(|(_, _, at_ms)| *at_ms);
         let mut starts = 0;
-        observations.retain(|(which, ..)| *which < 17 || { starts += 1; starts == 1 });
+        observations.retain(|(which, ..)| {
+            *which < 17 || {
+                starts += 1;
+                starts == 1
+            }
+        });
         let stream = cluster().step(1, "kill", "2", 10_000);
-        let stream = observations.into_iter().fold(stream, |stream, (which, node, at_ms)| observation(stream, which, node, at_ms));
-        let stream = stream.gap(STEADY, from_ms, length_ms.map(|length| from_ms + length)).end(40_000);
+        let stream = observations
+            .into_iter()
+            .fold(stream, |stream, (which, node, at_ms)| {
+                observation(stream, which, node, at_ms)
+            });
+        let stream = stream
+            .gap(STEADY, from_ms, length_ms.map(|length| from_ms + length))
+            .end(40_000);
         let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();
         let until_ms = length_ms.map_or(40_000, |length| from_ms + length);
         for finding in &findings.layers {
-            let Some(waterfall) = &finding.waterfall else { continue };
+            let Some(waterfall) = &finding.waterfall else {
+                continue;
+            };
             let mut at_ms = from_ms;
             for segment in &waterfall.segments {
-                prop_assert!((segment.since_ms - at_ms).abs() <= 1 && segment.for_ms >= 0, "{:?}", waterfall.segments);
+                prop_assert!(
+                    (segment.since_ms - at_ms).abs() <= 1 && segment.for_ms >= 0,
+                    "{:?}",
+                    waterfall.segments
+                );
                 at_ms = segment.since_ms + segment.for_ms;
             }
-            prop_assert!(waterfall.segments.is_empty() || (at_ms - until_ms).abs() <= 1, "{at_ms} {until_ms}: {:?}", waterfall.segments);
+            prop_assert!(
+                waterfall.segments.is_empty() || (at_ms - until_ms).abs() <= 1,
+                "{at_ms} {until_ms}: {:?}",
+                waterfall.segments
+            );
             for stage in &waterfall.stages {
-                prop_assert!(stage.not_before_ms.zip(stage.time_ms).is_none_or(|(from, until)| from <= until), "{stage:?}");
+                prop_assert!(
+                    stage
+                        .not_before_ms
+                        .zip(stage.time_ms)
+                        .is_none_or(|(from, until)| from <= until),
+                    "{stage:?}"
+                );
             }
         }
-        if let Some(held) = findings.layers.iter().find_map(|finding| finding.bottleneck.as_ref()) {
+        if let Some(held) = findings
+            .layers
+            .iter()
+            .find_map(|finding| finding.bottleneck.as_ref())
+        {
             prop_assert!(held.for_ms > 0 && !held.in_words.is_empty(), "{held:?}");
         }
     }

@@ -14,7 +14,8 @@ pub(super) struct BrokerUse {
     pub(super) gc: Option<f64>,
     pub(super) handlers: Option<f64>,
     pub(super) network_threads: Option<f64>,
-    /// The busiest listener, whose network threads those are. `None`: they are those of all listeners.
+    /// The busiest listener, whose network threads those are. `None`: they are those of all
+    /// listeners.
     listener: Option<String>,
     pub(super) busiest_network_thread: Option<f64>,
     /// The parts of a Produce request's time, in milliseconds.
@@ -24,33 +25,69 @@ pub(super) struct BrokerUse {
 }
 
 impl BrokerUse {
-    pub(super) fn between([(from_us, first), (until_us, last)]: &[(i64, BrokerMetrics); 2]) -> Option<Self> {
+    pub(super) fn between(
+        [(from_us, first), (until_us, last)]: &[(i64, BrokerMetrics); 2],
+    ) -> Option<Self> {
         let seconds = Some((until_us - from_us) as f64 / 1e6).filter(|seconds| *seconds > 0.0)?;
         // A counter that has fallen belongs to a restarted broker.
-        let gain = |of: &dyn Fn(&BrokerMetrics) -> Option<f64>| Some(of(last)? - of(first)?).filter(|gain| *gain >= 0.0);
+        let gain = |of: &dyn Fn(&BrokerMetrics) -> Option<f64>| {
+            Some(of(last)? - of(first)?).filter(|gain| *gain >= 0.0)
+        };
         let share = |of: fn(&BrokerMetrics) -> Option<f64>| Some(gain(&of)? / seconds);
         let requests = gain(&|sample| sample.produce_requests).filter(|requests| *requests > 0.0);
-        let total = |sample: &BrokerMetrics, part: usize| Some(sample.mean_ms[part]? * sample.produce_requests?);
+        let total = |sample: &BrokerMetrics, part: usize| {
+            Some(sample.mean_ms[part]? * sample.produce_requests?)
+        };
         let mean = |part| Some((total(last, part)? - total(first, part)?).max(0.0) / requests?);
         let busy = |idle: f64| (idle <= IDLE_SHARE_MAX).then_some((1.0 - idle).max(0.0));
         let of_listener = |(name, totals): (&String, &Vec<f64>)| {
-            let before = first.network_idle_seconds.get(name).filter(|before| before.len() == totals.len())?;
-            let of_thread = |(total, before): (&f64, &f64)| if total < before { None } else { busy((total - before) / seconds) };
-            let threads: Vec<f64> = totals.iter().zip(before).map(of_thread).collect::<Option<_>>()?;
-            Some((name.clone(), threads.iter().sum::<f64>() / threads.len() as f64, threads.into_iter().reduce(f64::max)?))
+            let before = first
+                .network_idle_seconds
+                .get(name)
+                .filter(|before| before.len() == totals.len())?;
+            let of_thread = |(total, before): (&f64, &f64)| {
+                if total < before {
+                    None
+                } else {
+                    busy((total - before) / seconds)
+                }
+            };
+            let threads: Vec<f64> = totals
+                .iter()
+                .zip(before)
+                .map(of_thread)
+                .collect::<Option<_>>()?;
+            Some((
+                name.clone(),
+                threads.iter().sum::<f64>() / threads.len() as f64,
+                threads.into_iter().reduce(f64::max)?,
+            ))
         };
         // An unknown listener may be the busiest.
-        let listeners: Vec<_> = last.network_idle_seconds.iter().map(of_listener).collect::<Option<_>>().unwrap_or_default();
-        let busiest = listeners.iter().max_by(|one, other| one.1.total_cmp(&other.1));
+        let listeners: Vec<_> = last
+            .network_idle_seconds
+            .iter()
+            .map(of_listener)
+            .collect::<Option<_>>()
+            .unwrap_or_default();
+        let busiest = listeners
+            .iter()
+            .max_by(|one, other| one.1.total_cmp(&other.1));
         // A combined node reports the controller's threads, which are exactly idle.
-        let of_all_listeners = last.network_idle_share.filter(|idle| *idle < 1.0).and_then(busy);
+        let of_all_listeners = last
+            .network_idle_share
+            .filter(|idle| *idle < 1.0)
+            .and_then(busy);
         Some(Self {
             cores: share(|sample| sample.cpu_seconds),
             gc: share(|sample| sample.gc_seconds),
             handlers: share(|sample| sample.handler_idle_seconds).and_then(busy),
             network_threads: busiest.map(|(_, mean, _)| *mean).or(of_all_listeners),
             listener: busiest.map(|(name, ..)| name.clone()),
-            busiest_network_thread: listeners.iter().map(|(.., highest)| *highest).reduce(f64::max),
+            busiest_network_thread: listeners
+                .iter()
+                .map(|(.., highest)| *highest)
+                .reduce(f64::max),
             means_ms: (0..REQUEST_PARTS.len()).map(mean).collect(),
             medians_ms: last.median_ms.into_iter().collect(),
         })
@@ -62,23 +99,43 @@ impl BrokerUse {
 
     /// The share of a Produce request's time in which it waited for the followers.
     pub(super) fn remote_share(&self) -> Option<f64> {
-        let parts @ [_, _, remote, _, _] = &self.means_ms.as_ref()?[..] else { return None };
+        let parts @ [_, _, remote, _, _] = &self.means_ms.as_ref()?[..] else {
+            return None;
+        };
         Some(remote / parts.iter().sum::<f64>()).filter(|share| share.is_finite())
     }
 
     pub(super) fn describe(&self) -> Vec<String> {
         let parts = |times: &Vec<f64>| {
-            listed(&Vec::from_iter(REQUEST_PARTS.iter().zip(times).map(|((label, _), ms)| format!("{label} {}", millis(1e3 * ms)))))
+            listed(&Vec::from_iter(REQUEST_PARTS.iter().zip(times).map(
+                |((label, _), ms)| format!("{label} {}", millis(1e3 * ms)),
+            )))
         };
-        let means = self.means_ms.as_ref().map(|times| format!("its mean Produce times were {}", parts(times)));
-        let medians = self.medians_ms.as_ref().map(|times| format!("its median Produce times of recent minutes were {}", parts(times)));
+        let means = self
+            .means_ms
+            .as_ref()
+            .map(|times| format!("its mean Produce times were {}", parts(times)));
+        let medians = self.medians_ms.as_ref().map(|times| {
+            format!(
+                "its median Produce times of recent minutes were {}",
+                parts(times)
+            )
+        });
         let clauses = [
-            self.handlers.map(|share| format!("its request handlers were {} busy", percent(share))),
+            self.handlers
+                .map(|share| format!("its request handlers were {} busy", percent(share))),
             self.network_threads.map(|share| match &self.listener {
-                Some(name) => format!("the network threads of its listener {name} were {} busy", percent(share)),
-                None => format!("the network threads of all its listeners were on average {} busy", percent(share)),
+                Some(name) => format!(
+                    "the network threads of its listener {name} were {} busy",
+                    percent(share)
+                ),
+                None => format!(
+                    "the network threads of all its listeners were on average {} busy",
+                    percent(share)
+                ),
             }),
-            self.busiest_network_thread.map(|share| format!("its busiest network thread was {} busy", percent(share))),
+            self.busiest_network_thread
+                .map(|share| format!("its busiest network thread was {} busy", percent(share))),
             self.cores.map(|cores| format!("it used {cores:.2} cores")),
             means.or(medians),
         ];
@@ -92,16 +149,31 @@ mod tests {
 
     fn after_ten_seconds(client_idle_seconds: [f64; 2]) -> BrokerUse {
         let sample = |client: [f64; 2], other: f64| BrokerMetrics {
-            network_idle_seconds: [("CLIENT".to_owned(), client.to_vec()), ("OTHER".to_owned(), vec![other])].into(),
+            network_idle_seconds: [
+                ("CLIENT".to_owned(), client.to_vec()),
+                ("OTHER".to_owned(), vec![other]),
+            ]
+            .into(),
             ..BrokerMetrics::default()
         };
-        BrokerUse::between(&[(0, sample([0.0; 2], 0.0)), (10_000_000, sample(client_idle_seconds, 10.0))]).unwrap()
+        BrokerUse::between(&[
+            (0, sample([0.0; 2], 0.0)),
+            (10_000_000, sample(client_idle_seconds, 10.0)),
+        ])
+        .unwrap()
     }
 
     #[test]
     fn the_busiest_listener_is_known_only_if_all_are() {
-        let text = after_ten_seconds([1.0, 5.0]).describe().concat().replace(" %", "%");
-        assert!(text.contains("listener CLIENT were 70% busy") && text.contains("busiest network thread was 90% busy"), "{text}");
+        let text = after_ten_seconds([1.0, 5.0])
+            .describe()
+            .concat()
+            .replace(" %", "%");
+        assert!(
+            text.contains("listener CLIENT were 70% busy")
+                && text.contains("busiest network thread was 90% busy"),
+            "{text}"
+        );
         assert_eq!(after_ten_seconds([1.0, 50.0]), BrokerUse::default());
     }
 }

@@ -1,6 +1,8 @@
-//! Names what kept the rate of a load test from being higher. `docs/reference/benchmark.md` lists the rules.
+//! Names what kept the rate of a load test from being higher. `docs/reference/benchmark.md` lists
+//! the rules.
 //!
-//! Each rule needs an observation. The plan's steps only supply the key that a suggested comparison varies.
+//! Each rule needs an observation. The plan's steps only supply the key that a suggested comparison
+//! varies.
 
 mod brokers;
 mod clients;
@@ -58,11 +60,22 @@ impl Limit {
     /// Without advice.
     pub(crate) fn of(kind: LimitKind, evidence: String) -> Self {
         let is_confirmed = kind != LimitKind::Unknown;
-        Self { kind, is_confirmed, broker: None, evidence, advice: None, changes: Vec::new(), alternatives: Vec::new() }
+        Self {
+            kind,
+            is_confirmed,
+            broker: None,
+            evidence,
+            advice: None,
+            changes: Vec::new(),
+            alternatives: Vec::new(),
+        }
     }
 
     fn probable(self) -> Self {
-        Self { is_confirmed: false, ..self }
+        Self {
+            is_confirmed: false,
+            ..self
+        }
     }
 }
 
@@ -76,27 +89,45 @@ impl Evidence<'_> {
             // What limits the writes does not limit the rate.
             fitting.extend([self.slow_broker(), unread, machine_cpu]);
         } else {
-            fitting.extend([self.link(), self.recompression(), self.flush(), self.slow_broker(), self.slow_follower()]);
-            fitting.extend([self.hot_partition(), self.few_partitions(), self.socket_buffers(), self.distance(), machine_cpu]);
+            fitting.extend([
+                self.link(),
+                self.recompression(),
+                self.flush(),
+                self.slow_broker(),
+                self.slow_follower(),
+            ]);
+            fitting.extend([
+                self.hot_partition(),
+                self.few_partitions(),
+                self.socket_buffers(),
+                self.distance(),
+                machine_cpu,
+            ]);
             // On a busy machine, any process may only have waited for a core.
             if has_spare_cores {
                 fitting.extend([self.generator(), self.brokers()]);
             }
         }
-        let mut alternatives = Vec::from_iter(fitting.into_iter().flatten().chain([self.unknown()]));
+        let mut alternatives =
+            Vec::from_iter(fitting.into_iter().flatten().chain([self.unknown()]));
         let first = alternatives.remove(0);
-        Limit { alternatives, ..first }
+        Limit {
+            alternatives,
+            ..first
+        }
     }
 
     fn unknown(&self) -> Limit {
-        let unseen = if self.observed().brokers.is_empty() && self.analysis.load_test.metrics.is_empty() {
-            "; the brokers' CPU and disks are not visible from here"
-        } else {
-            ""
-        };
+        let unseen =
+            if self.observed().brokers.is_empty() && self.analysis.load_test.metrics.is_empty() {
+                "; the brokers' CPU and disks are not visible from here"
+            } else {
+                ""
+            };
         let seen = match self.unread() {
             Some(_) => {
-                "fewer records were read than written, because of the consumers, the links to them, the brokers or their replication"
+                "fewer records were read than written, because of the consumers, the links to \
+                 them, the brokers or their replication"
             }
             None => "the observations do not show it",
         };
@@ -107,24 +138,58 @@ impl Evidence<'_> {
         &self.analysis.load_test.observed
     }
 
-    /// A limit with advice. `make test-long ONLY=advice` applies the changes of each kind that has some.
-    fn found(&self, kind: LimitKind, evidence: String, setting: &'static str, changes: &[Change], texts: [&str; 2]) -> Limit {
+    /// A limit with advice. `make test-long ONLY=advice` applies the changes of each kind that has
+    /// some.
+    fn found(
+        &self,
+        kind: LimitKind,
+        evidence: String,
+        setting: &'static str,
+        changes: &[Change],
+        texts: [&str; 2],
+    ) -> Limit {
         let value = changes.first().map(|Change(_, from, _)| from.clone());
-        let trial = Trial::new(setting, value, changes.iter().map(|Change(path, from, to)| change(path, from, to)).collect());
-        Limit { advice: Some(trial.advice(&self.analysis.settings, texts[0], texts[1])), ..self.lifted_by(kind, evidence, changes) }
+        let trial = Trial::new(
+            setting,
+            value,
+            changes
+                .iter()
+                .map(|Change(path, from, to)| change(path, from, to))
+                .collect(),
+        );
+        Limit {
+            advice: Some(trial.advice(&self.analysis.settings, texts[0], texts[1])),
+            ..self.lifted_by(kind, evidence, changes)
+        }
     }
 
     fn lifted_by(&self, kind: LimitKind, evidence: String, changes: &[Change]) -> Limit {
-        let changes = changes.iter().map(|Change(path, _, to)| format!("{}={to}", path.replace(&self.plan.prefix(), ""))).collect();
-        Limit { changes, ..Limit::of(kind, evidence) }
+        let changes = changes
+            .iter()
+            .map(|Change(path, _, to)| format!("{}={to}", path.replace(&self.plan.prefix(), "")))
+            .collect();
+        Limit {
+            changes,
+            ..Limit::of(kind, evidence)
+        }
     }
 
     /// The steps of an action that have a key: their nodes, the key's path and its value.
-    fn planned(&self, action: &'static str, key: &str) -> impl Iterator<Item = (&[BrokerId], String, &toml::Value)> {
-        let Analysis { settings, steps, .. } = self.analysis;
+    fn planned(
+        &self,
+        action: &'static str,
+        key: &str,
+    ) -> impl Iterator<Item = (&[BrokerId], String, &toml::Value)> {
+        let Analysis {
+            settings, steps, ..
+        } = self.analysis;
         steps.steps().filter_map(move |step| {
             let (at, arguments) = planned(settings, steps, step.step, action)?;
-            Some((&step.nodes[..], format!("step.{at}.{action}.{key}"), arguments.get(key)?))
+            Some((
+                &step.nodes[..],
+                format!("step.{at}.{action}.{key}"),
+                arguments.get(key)?,
+            ))
         })
     }
 
@@ -133,7 +198,11 @@ impl Evidence<'_> {
         let change = |(_, path, value): (_, String, &toml::Value)| {
             let rate = value.as_str()?.replace(' ', "");
             let (count, unit) = rate.split_at(rate.find(|one: char| !one.is_ascii_digit())?);
-            Some(from_to(path, &rate, format!("{}{unit}", count.parse::<u64>().ok()?.saturating_mul(4))))
+            Some(from_to(
+                path,
+                &rate,
+                format!("{}{unit}", count.parse::<u64>().ok()?.saturating_mul(4)),
+            ))
         };
         Vec::from_iter(self.planned(action, key).filter_map(change).last())
     }
@@ -141,15 +210,24 @@ impl Evidence<'_> {
     /// Each broker that has reported the property, with its value.
     fn property(&self, name: &str) -> impl Iterator<Item = (BrokerId, &str)> {
         let all = &self.analysis.load_test.configuration.properties;
-        all.iter().filter_map(move |(node, properties)| Some((*node, properties.get(name)?.as_str())))
+        all.iter()
+            .filter_map(move |(node, properties)| Some((*node, properties.get(name)?.as_str())))
     }
 
     fn clients(&self) -> f64 {
-        self.group.share.map_or(self.group.count, |share| self.group.count.div_ceil(share.get())).into()
+        self.group
+            .share
+            .map_or(self.group.count, |share| {
+                self.group.count.div_ceil(share.get())
+            })
+            .into()
     }
 
     fn requests(&self) -> Option<&ProduceCounts> {
-        self.observed().requests.get(&self.group.name).filter(|requests| requests.batches > 0)
+        self.observed()
+            .requests
+            .get(&self.group.name)
+            .filter(|requests| requests.batches > 0)
     }
 
     /// The bytes per second that the group sent to a broker.
@@ -159,14 +237,27 @@ impl Evidence<'_> {
 
     /// The broker with the most requests in flight, and their share of those that are allowed.
     fn in_flight(&self) -> Option<(BrokerId, f64)> {
-        let (node, sum_us) = self.requests()?.round_trips_us.iter().max_by_key(|(_, sum_us)| **sum_us)?;
-        let allowed = self.clients() * self.analysis.settings.of_group(&self.group.name, MAX_IN_FLIGHT)? as f64;
-        Some((BrokerId(*node), (*sum_us as f64 / 1e6 / self.test.seconds / allowed).min(1.0)))
+        let (node, sum_us) = self
+            .requests()?
+            .round_trips_us
+            .iter()
+            .max_by_key(|(_, sum_us)| **sum_us)?;
+        let allowed = self.clients()
+            * self
+                .analysis
+                .settings
+                .of_group(&self.group.name, MAX_IN_FLIGHT)? as f64;
+        Some((
+            BrokerId(*node),
+            (*sum_us as f64 / 1e6 / self.test.seconds / allowed).min(1.0),
+        ))
     }
 
     /// The mean over all brokers.
     fn produce_round_trip_us(&self) -> Option<f64> {
-        self.requests().map(|counts| counts.round_trips_us.values().sum::<u64>() as f64 / counts.requests as f64)
+        self.requests().map(|counts| {
+            counts.round_trips_us.values().sum::<u64>() as f64 / counts.requests as f64
+        })
     }
 
     fn idle_round_trip_us(&self, node: BrokerId) -> Option<f64> {

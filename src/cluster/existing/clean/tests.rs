@@ -13,7 +13,11 @@ use crate::cluster::{RunId, fixtures};
 use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
 const RUN: &str = "1a2b3c4d";
-const ALL: CleanScope<'_> = CleanScope { all: true, run: None, dry_run: false };
+const ALL: CleanScope<'_> = CleanScope {
+    all: true,
+    run: None,
+    dry_run: false,
+};
 const BROKER: (i8, &str) = (4, "1");
 
 struct Cluster {
@@ -25,7 +29,10 @@ impl Cluster {
     /// Its broker has a dynamic property.
     async fn start() -> Self {
         let (state, broker) = one_broker().await;
-        state.lock().unwrap().configs.insert((BROKER.0, BROKER.1.to_owned()), [("num.io.threads".to_owned(), "9".to_owned())].into());
+        state.lock().unwrap().configs.insert(
+            (BROKER.0, BROKER.1.to_owned()),
+            [("num.io.threads".to_owned(), "9".to_owned())].into(),
+        );
         Self { state, broker }
     }
 
@@ -37,21 +44,36 @@ impl Cluster {
     fn journal(&self, changes: &Value) -> TempDir {
         let folder = tempfile::tempdir().unwrap();
         let mut journal = json!({
-            "format": 1, "run": RUN, "cluster_id": "fake", "addresses": [self.broker.host_port().to_string()], "owner": {},
+            "format": 1, "run": RUN, "cluster_id": "fake", "addresses": [
+                self.broker.host_port().to_string()
+            ], "owner": {},
             "directory": folder.path(), "has_groups": false, "faults": [], "disturbed": [],
             "configs": [{ "broker": 1, "set": {}, "unset": ["num.io.threads"] }],
         });
-        journal.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
-        fs::write(folder.path().join(format!("{RUN}.json")), journal.to_string()).unwrap();
+        journal
+            .as_object_mut()
+            .unwrap()
+            .extend(changes.as_object().unwrap().clone());
+        fs::write(
+            folder.path().join(format!("{RUN}.json")),
+            journal.to_string(),
+        )
+        .unwrap();
         folder
     }
 
     async fn clean(&self, journals: &TempDir) -> Result<(), ClusterError> {
-        clean_at(self.broker.host_port(), journals, ALL).await.map(drop)
+        clean_at(self.broker.host_port(), journals, ALL)
+            .await
+            .map(drop)
     }
 
     fn add_topics(&self, names: &[&str]) {
-        self.state.lock().unwrap().topics.extend(names.iter().map(|name| ((*name).to_owned(), vec![vec![1]])));
+        self.state
+            .lock()
+            .unwrap()
+            .topics
+            .extend(names.iter().map(|name| ((*name).to_owned(), vec![vec![1]])));
     }
 
     fn topics(&self) -> Vec<String> {
@@ -60,9 +82,20 @@ impl Cluster {
 }
 
 /// Returns the report.
-async fn clean_at(server: HostPort, journals: &TempDir, scope: CleanScope<'_>) -> Result<String, ClusterError> {
+async fn clean_at(
+    server: HostPort,
+    journals: &TempDir,
+    scope: CleanScope<'_>,
+) -> Result<String, ClusterError> {
     let mut lines = String::new();
-    clean(&fixtures::endpoint(vec![server]), journals.path(), scope, &mut |line| lines.extend([&line, "\n"])).await.map(|()| lines)
+    clean(
+        &fixtures::endpoint(vec![server]),
+        journals.path(),
+        scope,
+        &mut |line| lines.extend([&line, "\n"]),
+    )
+    .await
+    .map(|()| lines)
 }
 
 fn exists(journals: &TempDir) -> bool {
@@ -72,8 +105,22 @@ fn exists(journals: &TempDir) -> bool {
 /// Each command appends its name to the file `actions`.
 fn stop(stage: &str) -> Value {
     let command = |name: &str| json!(["sh", "-c", format!("echo {name} >>actions")]);
-    let control = json!({ "commands": { "commands": { "stop": command("stop"), "start": command("start") }, "secrets": [] } });
-    let fault = json!({ "node": 1, "action": "stop", "grace": { "secs": 30, "nanos": 0 }, "control": control, "stage": stage });
+    let control = json!(
+        {
+            "commands": {
+                "commands": { "stop": command("stop"), "start": command("start") }, "secrets": []
+            }
+        }
+    );
+    let fault = json!(
+        {
+            "node": 1,
+            "action": "stop",
+            "grace": { "secs": 30, "nanos": 0 },
+            "control": control,
+            "stage": stage
+        }
+    );
     json!({ "faults": [fault], "disturbed": [1] })
 }
 
@@ -95,14 +142,30 @@ async fn the_journal_of_another_cluster_with_the_same_id_is_left_alone() {
 #[tokio::test]
 async fn a_cluster_at_the_same_address_must_have_the_runs_topics() {
     let cluster = Cluster::start().await;
-    let journal = Journal::all(cluster.journal(&json!({ "has_topics": true })).path()).unwrap().remove(0);
-    let mut view = ClusterView { cluster_id: Some("fake".to_owned()), ..ClusterView::default() };
+    let journal = Journal::all(cluster.journal(&json!({ "has_topics": true })).path())
+        .unwrap()
+        .remove(0);
+    let mut view = ClusterView {
+        cluster_id: Some("fake".to_owned()),
+        ..ClusterView::default()
+    };
     let addresses = [cluster.broker.host_port()];
     let scope = CleanScope::default();
     assert!(is_of_cluster(&journal, &view, &addresses, scope).is_err());
-    assert_eq!(is_of_cluster(&journal, &view, &addresses, CleanScope { all: true, ..scope }), Ok(true));
+    assert_eq!(
+        is_of_cluster(
+            &journal,
+            &view,
+            &addresses,
+            CleanScope { all: true, ..scope }
+        ),
+        Ok(true)
+    );
     let name = format!("chaos-{RUN}-orders").as_str().into();
-    view.topics.push(crate::kafka::admin::TopicView { name, ..crate::kafka::admin::TopicView::orders(Vec::new()) });
+    view.topics.push(crate::kafka::admin::TopicView {
+        name,
+        ..crate::kafka::admin::TopicView::orders(Vec::new())
+    });
     assert_eq!(is_of_cluster(&journal, &view, &[], scope), Ok(true));
 }
 
@@ -113,7 +176,10 @@ async fn an_unfinished_stop_is_not_repeated_on_a_healthy_broker() {
     let file = fs::File::open(journals.path().join(format!("{RUN}.json"))).unwrap();
     file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
     cluster.clean(&journals).await.unwrap();
-    assert_eq!((actions(&journals).as_str(), exists(&journals)), ("start\n", false));
+    assert_eq!(
+        (actions(&journals).as_str(), exists(&journals)),
+        ("start\n", false)
+    );
 }
 
 #[tokio::test]
@@ -137,49 +203,113 @@ async fn a_change_that_kafka_rejected_needs_no_undo() {
     const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
     for (property, is_done) in [("min.insync.replicas", true), ("num.io.threads", false)] {
         let cluster = Cluster::start().await;
-        let journals = cluster.journal(&json!({ "configs": [{ "broker": 1, "set": {}, "unset": [property] }] }));
-        cluster.state.lock().unwrap().errors.push_back(CLUSTER_AUTHORIZATION_FAILED);
-        assert_eq!((cluster.clean(&journals).await.is_ok(), !exists(&journals)), (is_done, is_done), "{property}");
+        let journals = cluster
+            .journal(&json!({ "configs": [{ "broker": 1, "set": {}, "unset": [property] }] }));
+        cluster
+            .state
+            .lock()
+            .unwrap()
+            .errors
+            .push_back(CLUSTER_AUTHORIZATION_FAILED);
+        assert_eq!(
+            (cluster.clean(&journals).await.is_ok(), !exists(&journals)),
+            (is_done, is_done),
+            "{property}"
+        );
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_name_is_deleted_only_with_a_checksum_a_journal_or_the_users_word() {
     let cluster = Cluster::start().await;
-    let [first, second, copied] = [("0000000a", "fake"), ("0000000b", "fake"), ("0000000c", "source")]
-        .map(|(random, cluster_id)| with_checksum(&RunId::new(random).unwrap(), cluster_id).unwrap().to_string());
+    let [first, second, copied] = [
+        ("0000000a", "fake"),
+        ("0000000b", "fake"),
+        ("0000000c", "source"),
+    ]
+    .map(|(random, cluster_id)| {
+        with_checksum(&RunId::new(random).unwrap(), cluster_id)
+            .unwrap()
+            .to_string()
+    });
     let topic = |run: &str| format!("chaos-{run}-t");
-    cluster.add_topics(&[&topic(&first), &topic(&second), &topic(&copied), &topic(RUN), &topic("20261229"), &topic("ffffffff")]);
+    cluster.add_topics(&[
+        &topic(&first),
+        &topic(&second),
+        &topic(&copied),
+        &topic(RUN),
+        &topic("20261229"),
+        &topic("ffffffff"),
+    ]);
     let journals = cluster.journal(&json!({}));
-    let clean = async |scope| clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
+    let clean = async |scope| {
+        clean_at(cluster.broker.host_port(), &journals, scope)
+            .await
+            .unwrap()
+    };
 
     clean(CleanScope::default()).await;
     assert_eq!(cluster.topics().len(), 6, "each may be running elsewhere");
-    clean(CleanScope { run: Some(&first), ..CleanScope::default() }).await;
-    assert!(cluster.topics().len() == 5 && cluster.topics()[0] == topic(&second) && !cluster.is_restored());
+    clean(CleanScope {
+        run: Some(&first),
+        ..CleanScope::default()
+    })
+    .await;
+    assert!(
+        cluster.topics().len() == 5
+            && cluster.topics()[0] == topic(&second)
+            && !cluster.is_restored()
+    );
     let report = clean(ALL).await;
-    assert_eq!(cluster.topics(), [&copied, "20261229", "ffffffff"].map(topic));
-    assert!(report.contains("use --run 20261229)\n  topic chaos-20261229-t\n"), "{report}");
-    clean(CleanScope { run: Some("ffffffff"), ..CleanScope::default() }).await;
+    assert_eq!(
+        cluster.topics(),
+        [&copied, "20261229", "ffffffff"].map(topic)
+    );
+    assert!(
+        report.contains("use --run 20261229)\n  topic chaos-20261229-t\n"),
+        "{report}"
+    );
+    clean(CleanScope {
+        run: Some("ffffffff"),
+        ..CleanScope::default()
+    })
+    .await;
     assert_eq!(cluster.topics(), [&copied, "20261229"].map(topic));
 }
 
 /// Release 1.2.0 names its lease like this, and answers no ping.
 #[tokio::test(start_paused = true)]
 async fn a_lease_without_a_journal_is_overcome_also_where_it_cannot_be_deleted() {
-    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
+    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake")
+        .unwrap()
+        .to_string();
     let topic = |role: &str| format!("chaos-{run}-{role}-{run}-ann.host.77");
-    for (is_deletion_disabled, expected) in [(false, Vec::new()), (true, Vec::from(["ended", "lease", "ping0"].map(topic)))] {
+    for (is_deletion_disabled, expected) in [
+        (false, Vec::new()),
+        (true, Vec::from(["ended", "lease", "ping0"].map(topic))),
+    ] {
         let cluster = Cluster::start().await;
         let journals = tempfile::tempdir().unwrap();
         cluster.state.lock().unwrap().is_deletion_disabled = is_deletion_disabled;
         cluster.add_topics(&[&topic("lease")]);
-        let clean = async |scope| clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
+        let clean = async |scope| {
+            clean_at(cluster.broker.host_port(), &journals, scope)
+                .await
+                .unwrap()
+        };
         clean(CleanScope::default()).await;
-        clean(CleanScope { dry_run: true, ..ALL }).await;
+        clean(CleanScope {
+            dry_run: true,
+            ..ALL
+        })
+        .await;
         assert_eq!(cluster.topics(), [topic("lease")]);
         for _ in 0..2 {
-            clean(CleanScope { run: Some(&run), ..CleanScope::default() }).await;
+            clean(CleanScope {
+                run: Some(&run),
+                ..CleanScope::default()
+            })
+            .await;
             assert_eq!(cluster.topics(), expected);
         }
     }
@@ -190,12 +320,34 @@ async fn a_lease_whose_holder_cannot_be_asked_is_removed_only_by_its_run_id() {
     const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
     let cluster = Cluster::start().await;
     let journals = tempfile::tempdir().unwrap();
-    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake").unwrap().to_string();
+    let run = with_checksum(&RunId::new(RUN).unwrap(), "fake")
+        .unwrap()
+        .to_string();
     cluster.add_topics(&[&format!("chaos-{run}-lease-{run}")]);
-    for (scope, topics_left) in [(ALL, 1), (CleanScope { run: Some(&run), ..ALL }, 0)] {
-        cluster.state.lock().unwrap().errors.push_back(TOPIC_AUTHORIZATION_FAILED);
-        let report = clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
-        assert!(cluster.topics().len() == topics_left && report.contains("cannot create the topic that asks"), "{report}");
+    for (scope, topics_left) in [
+        (ALL, 1),
+        (
+            CleanScope {
+                run: Some(&run),
+                ..ALL
+            },
+            0,
+        ),
+    ] {
+        cluster
+            .state
+            .lock()
+            .unwrap()
+            .errors
+            .push_back(TOPIC_AUTHORIZATION_FAILED);
+        let report = clean_at(cluster.broker.host_port(), &journals, scope)
+            .await
+            .unwrap();
+        assert!(
+            cluster.topics().len() == topics_left
+                && report.contains("cannot create the topic that asks"),
+            "{report}"
+        );
     }
 }
 
@@ -208,10 +360,28 @@ async fn a_dry_run_names_everything_while_the_bootstrap_server_is_down() {
     cluster.add_topics(&["chaos-1a2b3c4d-a", "chaos-1a2b3c4d-b"]);
     let mut changes = stop("done");
     changes["addresses"] = json!([address.to_string(), cluster.broker.host_port().to_string()]);
-    changes["configs"] = json!([{ "broker": 1, "set": { "a": "1" }, "unset": ["b"] }, { "broker": 1, "set": { "b": "2" }, "unset": [] }]);
+    changes["configs"] = json!(
+        [
+            { "broker": 1, "set": { "a": "1" }, "unset": ["b"] },
+            { "broker": 1, "set": { "b": "2" }, "unset": [] }
+        ]
+    );
     let journals = cluster.journal(&changes);
-    let report = clean_at(address, &journals, CleanScope { dry_run: true, ..ALL }).await.unwrap();
-    let lines = Vec::from_iter(report.lines().filter(|line| !line.starts_with("the groups of broker 2 are unknown: ")));
+    let report = clean_at(
+        address,
+        &journals,
+        CleanScope {
+            dry_run: true,
+            ..ALL
+        },
+    )
+    .await
+    .unwrap();
+    let lines = Vec::from_iter(
+        report
+            .lines()
+            .filter(|line| !line.starts_with("the groups of broker 2 are unknown: ")),
+    );
     let expected = [
         "1a2b3c4d: would undo the stop of node 1",
         "1a2b3c4d: would restore the properties of broker 1",
@@ -232,12 +402,20 @@ async fn a_repair_that_cannot_proceed_ends_and_says_what_is_left() {
     silent.freeze(true);
     cluster.add_topics(&["chaos-1a2b3c4d-a"]);
     let unset = |broker: i32, name: &str| json!({ "broker": broker, "set": {}, "unset": [name] });
-    let journals = cluster.journal(&json!({ "configs": [unset(1, "num.io.threads"), unset(2, "max.connections.per.ip")] }));
+    let journals = cluster.journal(
+        &json!({ "configs": [unset(1, "num.io.threads"), unset(2, "max.connections.per.ip")] }),
+    );
     let clock = Clock::real();
     let began = clock.now();
     let error = cluster.clean(&journals).await.unwrap_err().to_string();
-    let command = format!("--bootstrap-server '{}' --alter --broker 2 --delete-config max.connections.per.ip", cluster.broker.host_port());
-    assert!(error.starts_with("cannot restore the properties of broker 2") && error.ends_with(&command), "{error}");
+    let command = format!(
+        "--bootstrap-server '{}' --alter --broker 2 --delete-config max.connections.per.ip",
+        cluster.broker.host_port()
+    );
+    assert!(
+        error.starts_with("cannot restore the properties of broker 2") && error.ends_with(&command),
+        "{error}"
+    );
     assert!(cluster.is_restored() && cluster.topics().is_empty() && exists(&journals));
     assert!(clock.now().since(began) < std::time::Duration::from_secs(180));
 }

@@ -23,12 +23,21 @@ impl ExistingCluster {
             let began = self.endpoint.clock.now();
             let before = self.shared.state().down();
             let others = || self.nodes.iter().filter(|node| !before.contains(&node.id));
-            let brokers = others().filter_map(|node| Some((node.id, node.client_listener.as_ref()?)));
-            let view = async |(broker, listener)| (broker, admin.metadata_of(listener, Some(&topics)).await.ok());
+            let brokers =
+                others().filter_map(|node| Some((node.id, node.client_listener.as_ref()?)));
+            let view = async |(broker, listener)| {
+                (
+                    broker,
+                    admin.metadata_of(listener, Some(&topics)).await.ok(),
+                )
+            };
             let mut views = join_all(Vec::from_iter(brokers.map(view))).await;
             let mut stopped_controllers = BTreeSet::new();
-            for controller in Vec::from_iter(others().filter(|node| !node.is_broker && self.observes_process(node.id)).map(|node| node.id))
-            {
+            for controller in Vec::from_iter(
+                others()
+                    .filter(|node| !node.is_broker && self.observes_process(node.id))
+                    .map(|node| node.id),
+            ) {
                 match self.state(controller).await {
                     Ok(NodeState::Running) => {
                         seen_running.insert(controller);
@@ -44,11 +53,21 @@ impl ExistingCluster {
             let down = state.down();
             views.retain(|(broker, _)| !down.contains(broker));
             stopped_controllers.retain(|controller| !down.contains(controller));
-            let has_fault =
-                !state.journal.configs.is_empty() || state.journal.faults.iter().any(|fault| fault.stage != FaultStage::Repairing);
-            if let Some(danger) =
-                watch.observe(&Poll { began, has_fault, views: views.into_iter().collect_tree(), stopped_controllers }, lease)
-            {
+            let has_fault = !state.journal.configs.is_empty()
+                || state
+                    .journal
+                    .faults
+                    .iter()
+                    .any(|fault| fault.stage != FaultStage::Repairing);
+            if let Some(danger) = watch.observe(
+                &Poll {
+                    began,
+                    has_fault,
+                    views: views.into_iter().collect_tree(),
+                    stopped_controllers,
+                },
+                lease,
+            ) {
                 return Some(danger.to_string());
             }
         }

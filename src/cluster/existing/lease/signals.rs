@@ -1,6 +1,8 @@
-//! Releases a lease whose claim cannot be deleted, and lets any machine ask whether its holder is running.
+//! Releases a lease whose claim cannot be deleted, and lets any machine ask whether its holder is
+//! running.
 //!
-//! A claim and a ping both end with their deletion. Where the cluster refuses that, a second topic cancels them.
+//! A claim and a ping both end with their deletion. Where the cluster refuses that, a second topic
+//! cancels them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +15,8 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NewTopic, P
 /// A holder looks for a ping this often.
 const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Leaves the holder time to wait out a frozen broker twice: while it looks for the ping, and while it answers.
+/// Leaves the holder time to wait out a frozen broker twice: while it looks for the ping, and while
+/// it answers.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -24,7 +27,9 @@ pub(crate) fn refuses_deletion(code: ErrorCode) -> bool {
 
 /// In ZooKeeper mode, a new topic is listed with an error until it has a leader.
 fn lists(view: &ClusterView, name: &TopicName) -> bool {
-    view.topics.iter().any(|topic| topic.name == *name && matches!(topic.error, None | Some(ErrorCode::LEADER_NOT_AVAILABLE)))
+    view.topics.iter().any(|topic| {
+        topic.name == *name && matches!(topic.error, None | Some(ErrorCode::LEADER_NOT_AVAILABLE))
+    })
 }
 
 /// Creates the other topics of a lease as copies of its claim, which has passed the topic policy.
@@ -38,7 +43,11 @@ pub(crate) struct Signals<'a> {
 
 impl<'a> Signals<'a> {
     pub(super) fn of_claim(admin: &'a Admin, claim: &'a Claim) -> Self {
-        Self { admin, lease: &claim.lease, config: Some(&claim.topic.config) }
+        Self {
+            admin,
+            lease: &claim.lease,
+            config: Some(&claim.topic.config),
+        }
     }
 
     async fn claim_config(self) -> Result<BTreeMap<String, String>, AdminError> {
@@ -46,7 +55,8 @@ impl<'a> Signals<'a> {
             return Ok(config.clone());
         }
         let reported = match self.admin.topic_configs(&self.lease.topic(), None).await {
-            // Only a policy that requires a property makes DescribeConfigs necessary, and then the creation fails.
+            // Only a policy that requires a property makes DescribeConfigs necessary, and then the
+            // creation fails.
             Err(error) if error.is_authorization() => BTreeMap::new(),
             reported => reported?,
         };
@@ -61,26 +71,47 @@ impl<'a> Signals<'a> {
 
     async fn create(self, role: Role) -> Result<(), AdminError> {
         let view = self.admin.metadata(Some(&[self.lease.topic()])).await?;
-        let claim = view.topic(&self.lease.topic()).ok_or(AdminError::Incomplete { asked: "Metadata", missing: "topic of the lease" })?;
-        // In ZooKeeper mode, only an assignment keeps the replication factor while a broker is down.
-        let placement = Placement::Preferred(claim.partitions.iter().map(|partition| partition.replicas.clone()).collect());
-        let topic = NewTopic { name: self.lease.name(role), placement, config: self.claim_config().await? };
+        let claim = view
+            .topic(&self.lease.topic())
+            .ok_or(AdminError::Incomplete {
+                asked: "Metadata",
+                missing: "topic of the lease",
+            })?;
+        // In ZooKeeper mode, only an assignment keeps the replication factor while a broker is
+        // down.
+        let placement = Placement::Preferred(
+            claim
+                .partitions
+                .iter()
+                .map(|partition| partition.replicas.clone())
+                .collect(),
+        );
+        let topic = NewTopic {
+            name: self.lease.name(role),
+            placement,
+            config: self.claim_config().await?,
+        };
         match self.admin.create_topics(&[topic]).await {
             Err(error) if error.code() == Some(ErrorCode::TOPIC_ALREADY_EXISTS) => Ok(()),
             created => created,
         }
     }
 
-    /// Returns whether the topic was deleted. If the cluster refuses that, `cancellation` is created.
+    /// Returns whether the topic was deleted. If the cluster refuses that, `cancellation` is
+    /// created.
     async fn delete_or_cancel(self, role: Role, cancellation: Role) -> Result<bool, AdminError> {
         match self.admin.delete_topics(&[self.lease.name(role)]).await {
-            Err(error) if error.code().is_some_and(refuses_deletion) => self.create(cancellation).await.map(|()| false),
+            Err(error) if error.code().is_some_and(refuses_deletion) => {
+                self.create(cancellation).await.map(|()| false)
+            }
             deleted => deleted.map(|()| true),
         }
     }
 
     pub(super) async fn withdraw(self) -> Result<(), AdminError> {
-        self.delete_or_cancel(Role::Claim, Role::Release).await.map(drop)
+        self.delete_or_cancel(Role::Claim, Role::Release)
+            .await
+            .map(drop)
     }
 
     /// For a claim that the cluster has refused to delete.
@@ -88,8 +119,8 @@ impl<'a> Signals<'a> {
         self.create(Role::Release).await
     }
 
-    /// Whether the holder may be running: only a ping that is still listed after [`PING_TIMEOUT`] shows that it is not. `view` has all
-    /// topics.
+    /// Whether the holder may be running: only a ping that is still listed after [`PING_TIMEOUT`]
+    /// shows that it is not. `view` has all topics.
     pub(crate) async fn ping(self, view: &ClusterView, clock: &Clock) -> Result<bool, AdminError> {
         let mut number = 0;
         while lists(view, &self.lease.name(Role::Pong(number))) {
@@ -120,10 +151,17 @@ pub(crate) async fn answer_pings(admin: Admin, claim: Claim) {
     loop {
         tokio::time::sleep(ANSWER_INTERVAL).await;
         let ping = claim.lease.name(Role::Ping(number));
-        if !admin.metadata(Some(std::slice::from_ref(&ping))).await.is_ok_and(|view| lists(&view, &ping)) {
+        if !admin
+            .metadata(Some(std::slice::from_ref(&ping)))
+            .await
+            .is_ok_and(|view| lists(&view, &ping))
+        {
             continue;
         }
-        match Signals::of_claim(&admin, &claim).delete_or_cancel(Role::Ping(number), Role::Pong(number)).await {
+        match Signals::of_claim(&admin, &claim)
+            .delete_or_cancel(Role::Ping(number), Role::Pong(number))
+            .await
+        {
             Ok(true) => {}
             // This ping stays, so the next one has another name.
             Ok(false) => number += 1,

@@ -11,7 +11,8 @@ pub(in crate::engine::apps) const LINE_BYTES_MAX: usize = 1 << 20;
 /// Beyond this, the oldest output is dropped unread.
 const BYTES_MAX: usize = 16 << 20;
 
-/// A line is overdue once this much output has followed it. The log's file would soon have been rotated anyway.
+/// A line is overdue once this much output has followed it. The log's file would soon have been
+/// rotated anyway.
 const OVERDUE_AFTER_BYTES: usize = 4 << 20;
 
 /// The same, while a step waits for the last lines of a process.
@@ -65,7 +66,9 @@ impl Backlog {
     /// The lines that this chunk completes, each with its line break.
     pub(super) fn complete_lines(&mut self, stream: Stream, chunk: &[u8]) -> Option<Vec<u8>> {
         let partial = &mut self.partial[stream as usize];
-        let Some((first_end, last_end)) = memchr::memchr(b'\n', chunk).zip(memchr::memrchr(b'\n', chunk)) else {
+        let Some((first_end, last_end)) =
+            memchr::memchr(b'\n', chunk).zip(memchr::memrchr(b'\n', chunk))
+        else {
             extend_line(partial, chunk);
             return None;
         };
@@ -112,8 +115,16 @@ impl Backlog {
         }
         let batch = self.batches.pop_front()?;
         self.bytes -= batch.memory_bytes();
-        let limit = if self.skips_to_end { END_BYTES } else { OVERDUE_AFTER_BYTES };
-        Some(NextBatch { batch, dropped: std::mem::take(&mut self.dropped), is_overdue: self.bytes > limit })
+        let limit = if self.skips_to_end {
+            END_BYTES
+        } else {
+            OVERDUE_AFTER_BYTES
+        };
+        Some(NextBatch {
+            batch,
+            dropped: std::mem::take(&mut self.dropped),
+            is_overdue: self.bytes > limit,
+        })
     }
 }
 

@@ -1,8 +1,10 @@
-//! Saves what a process prints, with a size limit, and masks each line before it is saved or quoted.
+//! Saves what a process prints, with a size limit, and masks each line before it is saved or
+//! quoted.
 //!
-//! Masking is much slower than printing, so it must hold up neither the process nor its supervisor. The supervisor only copies the output
-//! into a `backlog`. One thread, `chaos-logs`, works through the backlogs of all processes in turn (`saver`), and leaves lines out if it
-//! falls too far behind.
+//! Masking is much slower than printing, so it must hold up neither the process nor its supervisor.
+//! The supervisor only copies the output into a `backlog`. One thread, `chaos-logs`, works through
+//! the backlogs of all processes in turn (`saver`), and leaves lines out if it falls too far
+//! behind.
 
 mod backlog;
 mod recent;
@@ -29,8 +31,10 @@ use crate::engine::dedicated::TaskThread;
 use crate::engine::traffic::Printed;
 use crate::masking::{Masked, Masker};
 
-/// With a single thread, no amount of output takes more than one core from the brokers and the applications.
-static THREAD: LazyLock<std::io::Result<TaskThread>> = LazyLock::new(|| TaskThread::start("chaos-logs"));
+/// With a single thread, no amount of output takes more than one core from the brokers and the
+/// applications.
+static THREAD: LazyLock<std::io::Result<TaskThread>> =
+    LazyLock::new(|| TaskThread::start("chaos-logs"));
 
 /// The log of one process. After a drop, the rest of its backlog is still saved.
 #[derive(Debug)]
@@ -52,7 +56,11 @@ pub(in crate::engine) struct SavedOutput {
 
 impl OutputLog {
     /// `printed` gets the warnings and errors of an application.
-    pub(in crate::engine) fn new(path: PathBuf, masker: Masker, printed: Option<Arc<Mutex<Printed>>>) -> Self {
+    pub(in crate::engine) fn new(
+        path: PathBuf,
+        masker: Masker,
+        printed: Option<Arc<Mutex<Printed>>>,
+    ) -> Self {
         let backlog = Arc::default();
         let backlog_changed = Arc::default();
         let saver = Saver::new(path, masker, printed);
@@ -62,17 +70,34 @@ impl OutputLog {
             // A slow log is better than none.
             Err(_) => Handle::current(),
         };
-        let saving = runtime.spawn(save_all(saver, Arc::clone(&backlog), Arc::clone(&backlog_changed)));
-        Self { backlog, backlog_changed, recent, saving }
+        let saving = runtime.spawn(save_all(
+            saver,
+            Arc::clone(&backlog),
+            Arc::clone(&backlog_changed),
+        ));
+        Self {
+            backlog,
+            backlog_changed,
+            recent,
+            saving,
+        }
     }
 
-    /// Never waits. `on_lines` gets every complete line of standard output, also those that the log leaves out.
-    pub(in crate::engine) fn write(&self, at: Moment, chunk: &GuestOutput, on_lines: impl FnOnce(&[u8])) {
+    /// Never waits. `on_lines` gets every complete line of standard output, also those that the log
+    /// leaves out.
+    pub(in crate::engine) fn write(
+        &self,
+        at: Moment,
+        chunk: &GuestOutput,
+        on_lines: impl FnOnce(&[u8]),
+    ) {
         let (stream, bytes) = match chunk {
             GuestOutput::Out(bytes) => (Stream::Out, bytes),
             GuestOutput::Err(bytes) => (Stream::Err, bytes),
         };
-        let Some(lines) = self.backlog.lock().complete_lines(stream, bytes) else { return };
+        let Some(lines) = self.backlog.lock().complete_lines(stream, bytes) else {
+            return;
+        };
         if stream == Stream::Out {
             on_lines(&lines);
         }
@@ -90,7 +115,8 @@ impl OutputLog {
         self.recent.lock().clone()
     }
 
-    /// Saves the backlog. If that takes longer than `within`, only its errors and its end are saved.
+    /// Saves the backlog. If that takes longer than `within`, only its errors and its end are
+    /// saved.
     pub(in crate::engine) async fn finish(mut self, at: Moment, within: Duration) -> SavedOutput {
         self.backlog.lock().end_partial_lines(at);
         self.close();
@@ -102,10 +128,17 @@ impl OutputLog {
             }
         };
         let (lines_left_out, error) = match saved {
-            Ok(saver) => (saver.lines_left_out, saver.error.map(|error| error.to_string())),
+            Ok(saver) => (
+                saver.lines_left_out,
+                saver.error.map(|error| error.to_string()),
+            ),
             Err(error) => (0, Some(error.to_string())),
         };
-        SavedOutput { recent: self.recent(), lines_left_out, error }
+        SavedOutput {
+            recent: self.recent(),
+            lines_left_out,
+            error,
+        }
     }
 
     fn close(&self) {
@@ -125,13 +158,19 @@ impl SavedOutput {
     pub(in crate::engine) fn last_lines(&self) -> Vec<Masked> {
         let mut lines = self.recent.last_lines();
         if let Some(error) = &self.error {
-            lines.push(Masked::new(&format!("chaos: the saved output is incomplete: {error}")));
+            lines.push(Masked::new(&format!(
+                "chaos: the saved output is incomplete: {error}"
+            )));
         }
         lines
     }
 }
 
-async fn save_all(mut saver: Saver, backlog: Arc<Mutex<Backlog>>, backlog_changed: Arc<Notify>) -> Saver {
+async fn save_all(
+    mut saver: Saver,
+    backlog: Arc<Mutex<Backlog>>,
+    backlog_changed: Arc<Notify>,
+) -> Saver {
     // A process that prints nothing has a file too.
     saver.flush();
     loop {

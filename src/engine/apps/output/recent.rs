@@ -11,8 +11,8 @@ use crate::record::evidence::log;
 const LAST_LINES: usize = 10;
 const LAST_LINE_CHARS: usize = 200;
 
-/// How runtimes and logging libraries mark an error in plain text, those closest to the message first. A framework can print a hundred
-/// shutdown lines after the cause.
+/// How runtimes and logging libraries mark an error in plain text, those closest to the message
+/// first. A framework can print a hundred shutdown lines after the cause.
 const ERROR_MARKERS: [&str; 5] = ["Exception: ", "Error: ", "panic: ", "ERROR", "FATAL"];
 
 /// Errors this close together are one series, whose first usually names the cause.
@@ -26,13 +26,14 @@ pub(in crate::engine) struct RecentLines {
     logged_error: Option<(Masked, Moment)>,
 }
 
-/// Whether a line that reports a problem can explain a crash. Many a line without a level has only a word such as `failed`.
+/// Whether a line that reports a problem can explain a crash. Many a line without a level has only
+/// a word such as `failed`.
 pub(super) fn marks_error(line: &str, warning: &str) -> bool {
     log::has_error_level(warning) || ERROR_MARKERS.iter().any(|marker| line.contains(marker))
 }
 
-/// An excerpt of a line. Of a long one, it starts at the word that contains `byte`, or at the message if the line has fields. A log's
-/// prefix can be longer than the message.
+/// An excerpt of a line. Of a long one, it starts at the word that contains `byte`, or at the
+/// message if the line has fields. A log's prefix can be longer than the message.
 fn excerpt(line: &Masked, byte: usize) -> Masked {
     if line.chars().count() <= LAST_LINE_CHARS {
         return line.excerpt(0, LAST_LINE_CHARS);
@@ -49,7 +50,13 @@ impl RecentLines {
         if is_error {
             let first = match self.logged_error.take() {
                 Some((first, ended_at)) if at.since(ended_at) <= ERROR_SERIES_GAP => first,
-                _ => excerpt(&line, ERROR_MARKERS.iter().find_map(|marker| line.find(marker)).unwrap_or(0)),
+                _ => excerpt(
+                    &line,
+                    ERROR_MARKERS
+                        .iter()
+                        .find_map(|marker| line.find(marker))
+                        .unwrap_or(0),
+                ),
             };
             self.logged_error = Some((first, at));
         }
@@ -67,10 +74,16 @@ impl RecentLines {
         self.logged_error.clone()
     }
 
-    /// The error that was logged just now, if a stack trace or the like has pushed it out of the lines that a report quotes.
+    /// The error that was logged just now, if a stack trace or the like has pushed it out of the
+    /// lines that a report quotes.
     pub(in crate::engine) fn hidden_error(&self, now: Moment) -> Option<Masked> {
         let (error, logged_at) = self.logged_error()?;
-        let is_shown = self.last.iter().rev().take(QUOTED_LINES).any(|(_, is_error)| *is_error);
+        let is_shown = self
+            .last
+            .iter()
+            .rev()
+            .take(QUOTED_LINES)
+            .any(|(_, is_error)| *is_error);
         (!is_shown && now.since(logged_at) <= ERROR_SERIES_GAP).then_some(error)
     }
 }

@@ -1,4 +1,5 @@
-//! Masks the lines of a backlog, appends them to the log's file, and examines them for warnings and errors.
+//! Masks the lines of a backlog, appends them to the log's file, and examines them for warnings and
+//! errors.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -18,19 +19,22 @@ use crate::engine::traffic::Printed;
 use crate::masking::{LOG_MODE, Masked, Masker, Skipped};
 use crate::record::evidence::log;
 
-/// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
+/// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always
+/// kept.
 pub(super) const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// The rest of a longer line is not saved.
 const SAVED_LINE_BYTES_MAX: usize = 64 << 10;
 
-/// Finds the overdue lines that are worth saving. It is far quicker than masking and examining each line.
+/// Finds the overdue lines that are worth saving. It is far quicker than masking and examining each
+/// line.
 static PROBLEM: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"ERR|WARN|FATAL|Exception: |Error: |panic: |fail: |level=(?:error|warn)|"level": ?(?:"error|"warn|[456]0,)"#;
     Regex::new(pattern).expect("the pattern is a constant")
 });
 
-/// Those lines may have this many bytes, and then a share of the overdue output, so that a flood of errors cannot keep the saver behind.
+/// Those lines may have this many bytes, and then a share of the overdue output, so that a flood of
+/// errors cannot keep the saver behind.
 const PROBLEM_BYTES: usize = 64 << 10;
 const PROBLEM_SHARE: usize = 64;
 
@@ -62,7 +66,11 @@ pub(super) struct Saver {
 
 impl Saver {
     pub(super) fn new(path: PathBuf, masker: Masker, printed: Option<Arc<Mutex<Printed>>>) -> Self {
-        let stream = |masker| StreamState { masker, skipped: Skipped::default(), entries: log::Entries::default() };
+        let stream = |masker| StreamState {
+            masker,
+            skipped: Skipped::default(),
+            entries: log::Entries::default(),
+        };
         Self {
             path,
             file: None,
@@ -77,7 +85,14 @@ impl Saver {
         }
     }
 
-    pub(super) fn save(&mut self, NextBatch { batch, dropped, is_overdue }: NextBatch) {
+    pub(super) fn save(
+        &mut self,
+        NextBatch {
+            batch,
+            dropped,
+            is_overdue,
+        }: NextBatch,
+    ) {
         for (stream, dropped) in self.streams.iter_mut().zip(dropped) {
             self.lines_left_out += dropped.lines();
             stream.skipped.append(dropped);
@@ -101,11 +116,16 @@ impl Saver {
 
     /// Saves the lines that look like warnings or errors, and leaves out the others.
     fn save_problems(&mut self, batch: &Batch) {
-        self.problem_bytes_left = PROBLEM_BYTES.min(self.problem_bytes_left + batch.lines.len() / PROBLEM_SHARE);
+        self.problem_bytes_left =
+            PROBLEM_BYTES.min(self.problem_bytes_left + batch.lines.len() / PROBLEM_SHARE);
         let mut rest = &batch.lines[..];
         while let Some(found) = PROBLEM.find(rest) {
             let start = memchr::memrchr(b'\n', &rest[..found.start()]).map_or(0, |end| end + 1);
-            let Some(length) = memchr::memchr(b'\n', &rest[start..]).filter(|length| *length <= self.problem_bytes_left) else { break };
+            let Some(length) = memchr::memchr(b'\n', &rest[start..])
+                .filter(|length| *length <= self.problem_bytes_left)
+            else {
+                break;
+            };
             self.problem_bytes_left -= length;
             self.leave_out(batch, &rest[..start]);
             self.save_line(batch, &rest[start..start + length]);
@@ -155,7 +175,9 @@ impl Saver {
         let count = self.lines_left_out - self.lines_noted;
         if count > 0 {
             let lines = counted(count as usize, "line");
-            self.unwritten.push_str(&format!("chaos: left out {lines}, because the output came faster than it could be saved\n"));
+            self.unwritten.push_str(&format!(
+                "chaos: left out {lines}, because the output came faster than it could be saved\n"
+            ));
             self.lines_noted = self.lines_left_out;
         }
     }
@@ -177,7 +199,13 @@ impl Saver {
         }
         let file = match &mut self.file {
             Some(file) => file,
-            none => none.insert(OpenOptions::new().create(true).append(true).mode(LOG_MODE).open(&self.path)?),
+            none => none.insert(
+                OpenOptions::new()
+                    .create(true)
+                    .append(true)
+                    .mode(LOG_MODE)
+                    .open(&self.path)?,
+            ),
         };
         file.write_all(self.unwritten.as_bytes())
     }

@@ -22,7 +22,11 @@ pub(super) struct MetadataLab {
 impl MetadataLab {
     pub(super) fn new(properties: &[(&str, &str)]) -> Self {
         let bootstrap = vec![HostPort::new("127.0.0.1", 9001)];
-        Self { machine: MetadataMachine::new(&config(properties), bootstrap), now: START, random: ChaCha8Rng::seed_from_u64(8) }
+        Self {
+            machine: MetadataMachine::new(&config(properties), bootstrap),
+            now: START,
+            random: ChaCha8Rng::seed_from_u64(8),
+        }
     }
 
     /// A machine that has had its first response and knows `orders` with two partitions.
@@ -33,8 +37,13 @@ impl MetadataLab {
         lab
     }
 
-    pub(super) fn accept(&mut self, request: &UpdateRequest, response: DecodedMetadata) -> Accepted {
-        self.machine.accept(request, response, self.now, true, &mut self.random)
+    pub(super) fn accept(
+        &mut self,
+        request: &UpdateRequest,
+        response: DecodedMetadata,
+    ) -> Accepted {
+        self.machine
+            .accept(request, response, self.now, true, &mut self.random)
     }
 
     /// Takes the next request and responds with these topics.
@@ -51,8 +60,12 @@ impl MetadataLab {
 
     /// The shortest and longest wait, over enough draws to reach both bounds.
     pub(super) fn waits(&mut self) -> (Duration, Duration) {
-        let draws = (0..20_000).map(|_| self.machine.time_to_next_update(self.now, &mut self.random));
-        draws.fold((Duration::MAX, Duration::ZERO), |(shortest, longest), wait| (shortest.min(wait), longest.max(wait)))
+        let draws =
+            (0..20_000).map(|_| self.machine.time_to_next_update(self.now, &mut self.random));
+        draws.fold(
+            (Duration::MAX, Duration::ZERO),
+            |(shortest, longest), wait| (shortest.min(wait), longest.max(wait)),
+        )
     }
 
     /// `waits` in whole milliseconds.
@@ -64,7 +77,13 @@ impl MetadataLab {
 
 /// The topic `orders` with this number of partitions, all led by broker 1.
 pub(super) fn orders(id: u128, partitions: i32, epoch: i32) -> DecodedTopic {
-    topic_metadata("orders", id, (0..partitions).map(|index| partition(index, 1, epoch)).collect())
+    topic_metadata(
+        "orders",
+        id,
+        (0..partitions)
+            .map(|index| partition(index, 1, epoch))
+            .collect(),
+    )
 }
 
 #[test]
@@ -75,7 +94,10 @@ fn clients_share_a_view_only_while_their_metadata_is_equal() {
         lab.machine.add_topic(&topic("orders"), lab.now);
         lab.exchange(vec![orders(7, 2, epoch)]);
     };
-    let views = |labs: &[MetadataLab; 2]| labs.each_ref().map(|lab| Arc::clone(lab.machine.snapshot().topic(&topic("orders")).unwrap()));
+    let views = |labs: &[MetadataLab; 2]| {
+        labs.each_ref()
+            .map(|lab| Arc::clone(lab.machine.snapshot().topic(&topic("orders")).unwrap()))
+    };
     for lab in &mut labs {
         learn(lab, 5);
     }
@@ -83,10 +105,17 @@ fn clients_share_a_view_only_while_their_metadata_is_equal() {
     assert!(Arc::ptr_eq(&first, &second));
 
     learn(&mut labs[0], 6);
-    assert_eq!(views(&labs).map(|view| view.partitions[0].epoch.unwrap().0), [6, 5]);
+    assert_eq!(
+        views(&labs).map(|view| view.partitions[0].epoch.unwrap().0),
+        [6, 5]
+    );
     learn(&mut labs[1], 6);
     let [third, fourth] = views(&labs);
     assert!(Arc::ptr_eq(&third, &fourth));
     drop(second);
-    assert_eq!(Arc::strong_count(&first), 1, "the pool keeps no outdated view alive");
+    assert_eq!(
+        Arc::strong_count(&first),
+        1,
+        "the pool keeps no outdated view alive"
+    );
 }

@@ -14,7 +14,11 @@ fn awaiting_id(properties: &[(&str, &str)]) -> Lab {
     for _ in 0..300 {
         lab.tick_serving_metadata();
     }
-    assert_eq!(lab.core.snapshot().partition_count(&topic("orders")), Some(2), "metadata goes on without an id");
+    assert_eq!(
+        lab.core.snapshot().partition_count(&topic("orders")),
+        Some(2),
+        "metadata goes on without an id"
+    );
     assert!(lab.append(0, 1));
     lab
 }
@@ -35,8 +39,17 @@ fn nothing_is_produced_before_there_is_an_id() {
     assert_eq!(requests.len(), 1, "requested once");
     lab.respond_producer_id(&requests[0], 0, 3);
     lab.run(ms(30));
-    assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { .. })]));
-    assert_eq!(assigned_ids(&lab), [Ok(ProducerIdAndEpoch { id: 7_000, epoch: 3 })]);
+    assert!(matches!(
+        &lab.take_outcomes()[..],
+        [(1, Outcome::Ok { .. })]
+    ));
+    assert_eq!(
+        assigned_ids(&lab),
+        [Ok(ProducerIdAndEpoch {
+            id: 7_000,
+            epoch: 3
+        })]
+    );
 }
 
 #[test]
@@ -57,7 +70,8 @@ fn a_retriable_error_or_a_disconnect_is_retried_after_one_backoff() {
         let mut lab = awaiting_id(&[]);
         let requests = lab.take_written(INIT);
         if disconnects {
-            lab.core.on_disconnected(requests[0].node, requests[0].connection, lab.now);
+            lab.core
+                .on_disconnected(requests[0].node, requests[0].connection, lab.now);
         } else {
             lab.respond_producer_id(&requests[0], 15, 0);
         }
@@ -83,8 +97,16 @@ fn a_node_that_is_not_ready_causes_a_backoff_and_a_metadata_request() {
     let mut lab = Lab::new(&[]);
     lab.dead = vec![BrokerId(-1)];
     lab.run_silent(ms(99));
-    let is_requested =
-        |lab: &Lab| lab.events.iter().any(|event| matches!(event, ClientEvent::UpdateRequested { reason: UpdateReason::ProducerId }));
+    let is_requested = |lab: &Lab| {
+        lab.events.iter().any(|event| {
+            matches!(
+                event,
+                ClientEvent::UpdateRequested {
+                    reason: UpdateReason::ProducerId
+                }
+            )
+        })
+    };
     assert!(!is_requested(&lab));
     lab.run_silent(ms(2));
     assert!(is_requested(&lab));
@@ -95,20 +117,32 @@ fn a_node_that_is_not_ready_causes_a_backoff_and_a_metadata_request() {
 
 #[test]
 fn a_fatal_error_fails_every_record_and_a_missing_acl_only_queued_ones() {
-    for (code, kind, is_final) in [(-1, "KafkaException", true), (31, "ClusterAuthorizationException", false)] {
+    for (code, kind, is_final) in [
+        (-1, "KafkaException", true),
+        (31, "ClusterAuthorizationException", false),
+    ] {
         let mut lab = awaiting_id(&[]);
         let requests = lab.take_written(INIT);
         lab.respond_producer_id(&requests[0], code, 0);
         lab.run_silent(ms(1));
         let outcomes = lab.take_outcomes();
-        assert!(matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == kind), "{outcomes:?}");
+        assert!(
+            matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == kind),
+            "{outcomes:?}"
+        );
         lab.append(0, 2);
         lab.run(ms(300));
         let outcomes = lab.take_outcomes();
         if is_final {
-            assert!(matches!(&outcomes[..], [(2, Outcome::Failed(_))]), "{outcomes:?}");
+            assert!(
+                matches!(&outcomes[..], [(2, Outcome::Failed(_))]),
+                "{outcomes:?}"
+            );
         } else {
-            assert!(matches!(&outcomes[..], [(2, Outcome::Ok { .. })]), "{outcomes:?}");
+            assert!(
+                matches!(&outcomes[..], [(2, Outcome::Ok { .. })]),
+                "{outcomes:?}"
+            );
         }
     }
 }
@@ -125,14 +159,29 @@ fn queued_records_fail_at_once_if_brokers_lack_init_producer_id() {
         if !lab.outcomes.is_empty() {
             break;
         }
-        lab.now = lab.next.filter(|next| *next > lab.now).expect("a moment to come");
+        lab.now = lab
+            .next
+            .filter(|next| *next > lab.now)
+            .expect("a moment to come");
     }
     let outcomes = lab.take_outcomes();
-    assert!(matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == "UnsupportedVersionException"), "{outcomes:?}");
-    assert!(lab.now < super::lab::START + ms(5_000), "by the first moment at which it is known");
+    assert!(
+        matches!(
+            &outcomes[..],
+            [(1, Outcome::Failed(failure))] if failure.kind == "UnsupportedVersionException"
+        ),
+        "{outcomes:?}"
+    );
+    assert!(
+        lab.now < super::lab::START + ms(5_000),
+        "by the first moment at which it is known"
+    );
     lab.append(0, 2);
     lab.step();
-    assert!(matches!(&lab.take_outcomes()[..], [(2, Outcome::Failed(_))]), "and later records too");
+    assert!(
+        matches!(&lab.take_outcomes()[..], [(2, Outcome::Failed(_))]),
+        "and later records too"
+    );
 }
 
 #[test]
@@ -143,12 +192,21 @@ fn an_invalid_id_is_requested_again() {
     lab.run_silent(ms(50));
     assert!(lab.take_written(0).is_empty() && lab.take_outcomes().is_empty());
     lab.run(ms(300));
-    assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { .. })]));
+    assert!(matches!(
+        &lab.take_outcomes()[..],
+        [(1, Outcome::Ok { .. })]
+    ));
 }
 
 #[test]
 fn records_expire_while_there_is_no_id() {
-    let mut lab = awaiting_id(&[("request.timeout.ms", "60000"), ("delivery.timeout.ms", "60005")]);
+    let mut lab = awaiting_id(&[
+        ("request.timeout.ms", "60000"),
+        ("delivery.timeout.ms", "60005"),
+    ]);
     lab.run_silent(ms(60_006));
-    assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Failed(_))]), "never sent");
+    assert!(
+        matches!(&lab.take_outcomes()[..], [(1, Outcome::Failed(_))]),
+        "never sent"
+    );
 }

@@ -17,7 +17,11 @@ fn send_batch(lab: &mut Lab, marks: std::ops::RangeInclusive<u64>) -> SentReques
 }
 
 fn first_bytes(written: &SentRequest) -> Vec<u8> {
-    written.batches().iter().flat_map(|batch| batch.values.iter().map(|value| value[0])).collect()
+    written
+        .batches()
+        .iter()
+        .flat_map(|batch| batch.values.iter().map(|value| value[0]))
+        .collect()
 }
 
 #[test]
@@ -26,7 +30,8 @@ fn an_oversized_batch_is_split_and_keeps_its_sequence_numbers() {
         let mut lab = Lab::warmed_up(&[("enable.idempotence", idempotence)]);
         let free_bytes = lab.core.memory_bytes().1;
         let written = send_batch(&mut lab, 1..=8);
-        // The first split uses `batch.size`, which this batch is within. It is resent whole and halved the second time.
+        // The first split uses `batch.size`, which this batch is within. It is resent whole and
+        // halved the second time.
         lab.respond_produce(&written, TOO_LARGE);
         lab.run_silent(ms(1));
         let whole = lab.take_written(0).remove(0);
@@ -40,14 +45,39 @@ fn an_oversized_batch_is_split_and_keeps_its_sequence_numbers() {
                 parts.push((first_bytes(&part), part.numbers()[0].2));
             }
         }
-        let bases = if idempotence == "true" { [1, 4, 7] } else { [-1; 3] };
-        assert_eq!(parts, [(vec![1, 2, 3], bases[0]), (vec![4, 5, 6], bases[1]), (vec![7, 8], bases[2])]);
+        let bases = if idempotence == "true" {
+            [1, 4, 7]
+        } else {
+            [-1; 3]
+        };
+        assert_eq!(
+            parts,
+            [
+                (vec![1, 2, 3], bases[0]),
+                (vec![4, 5, 6], bases[1]),
+                (vec![7, 8], bases[2])
+            ]
+        );
         lab.run(ms(10));
         let outcomes = lab.take_outcomes();
-        assert_eq!(outcomes.iter().map(|(mark, _)| *mark).collect::<Vec<_>>(), [1, 2, 3, 4, 5, 6, 7, 8]);
-        assert!(outcomes.iter().all(|(_, outcome)| matches!(outcome, Outcome::Ok { .. })));
+        assert_eq!(
+            outcomes.iter().map(|(mark, _)| *mark).collect::<Vec<_>>(),
+            [1, 2, 3, 4, 5, 6, 7, 8]
+        );
+        assert!(
+            outcomes
+                .iter()
+                .all(|(_, outcome)| matches!(outcome, Outcome::Ok { .. }))
+        );
         assert_eq!(lab.core.memory_bytes().1, free_bytes);
-        assert!(lab.events.iter().any(|event| matches!(event, ClientEvent::BatchError { retried: true, records: 8, .. })));
+        assert!(lab.events.iter().any(|event| matches!(
+            event,
+            ClientEvent::BatchError {
+                retried: true,
+                records: 8,
+                ..
+            }
+        )));
     }
 }
 
@@ -58,8 +88,18 @@ fn a_single_oversized_record_fails_and_later_ones_are_sent() {
     lab.respond_produce(&written, TOO_LARGE);
     lab.run_silent(ms(1));
     let outcomes = lab.take_outcomes();
-    assert!(matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == "RecordTooLargeException"), "{outcomes:?}");
-    assert_eq!(send_batch(&mut lab, 2..=2).numbers(), [(0, 1, 0, 1)], "its number is missing: the epoch rises");
+    assert!(
+        matches!(
+            &outcomes[..],
+            [(1, Outcome::Failed(failure))] if failure.kind == "RecordTooLargeException"
+        ),
+        "{outcomes:?}"
+    );
+    assert_eq!(
+        send_batch(&mut lab, 2..=2).numbers(),
+        [(0, 1, 0, 1)],
+        "its number is missing: the epoch rises"
+    );
 }
 
 #[test]
@@ -100,5 +140,10 @@ fn parts_of_a_batch_split_after_a_disconnect_are_indeterminate() {
     lab.run(ms(500));
     let outcomes = lab.take_outcomes();
     assert_eq!(outcomes.len(), 2);
-    assert!(outcomes.iter().all(|(_, outcome)| matches!(outcome, Outcome::Indeterminate(_))), "{outcomes:?}");
+    assert!(
+        outcomes
+            .iter()
+            .all(|(_, outcome)| matches!(outcome, Outcome::Indeterminate(_))),
+        "{outcomes:?}"
+    );
 }

@@ -20,16 +20,29 @@ pub(super) struct ClientKeys(Vec<Arc<CertifiedKey>>);
 
 impl ClientKeys {
     pub(super) fn new(entries: Vec<KeyEntry>, provider: &CryptoProvider) -> Result<Self, Error> {
-        entries.into_iter().map(|entry| load(entry, provider).map(Arc::new)).collect::<Result<_, _>>().map(Self)
+        entries
+            .into_iter()
+            .map(|entry| load(entry, provider).map(Arc::new))
+            .collect::<Result<_, _>>()
+            .map(Self)
     }
 }
 
 impl ResolvesClientCert for ClientKeys {
-    /// Prefers a key from a CA that the broker names. Otherwise the first is sent, so that the broker reports why it rejects it.
+    /// Prefers a key from a CA that the broker names. Otherwise the first is sent, so that the
+    /// broker reports why it rejects it.
     fn resolve(&self, authorities: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        let issuer = |der: &[u8]| Certificate::from_der(der).and_then(|parsed| parsed.tbs_certificate.issuer.to_der()).ok();
-        let is_accepted =
-            |key: &&Arc<CertifiedKey>| key.cert.iter().filter_map(|der| issuer(der)).any(|name| authorities.contains(&&*name));
+        let issuer = |der: &[u8]| {
+            Certificate::from_der(der)
+                .and_then(|parsed| parsed.tbs_certificate.issuer.to_der())
+                .ok()
+        };
+        let is_accepted = |key: &&Arc<CertifiedKey>| {
+            key.cert
+                .iter()
+                .filter_map(|der| issuer(der))
+                .any(|name| authorities.contains(&&*name))
+        };
         self.0.iter().find(is_accepted).or(self.0.first()).cloned()
     }
 
@@ -38,16 +51,39 @@ impl ResolvesClientCert for ClientKeys {
     }
 }
 
-pub(super) fn load(KeyEntry { chain, key }: KeyEntry, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
-    let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok());
+pub(super) fn load(
+    KeyEntry { chain, key }: KeyEntry,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, Error> {
+    let leaf = chain
+        .first()
+        .and_then(|leaf| Certificate::from_der(leaf).ok());
     let public = leaf.map(|leaf| leaf.tbs_certificate.subject_public_key_info);
-    let key = public.as_ref().and_then(|public| with_public_key(&key, public)).unwrap_or(key);
-    let unsupported =
-        |_| Error::General("the key must be RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519, and match the certificate".into());
-    let certified = CertifiedKey::new(chain, provider.key_provider.load_private_key(key).map_err(unsupported)?);
+    let key = public
+        .as_ref()
+        .and_then(|public| with_public_key(&key, public))
+        .unwrap_or(key);
+    let unsupported = |_| {
+        Error::General(
+            "the key must be RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519, and match the \
+             certificate"
+                .into(),
+        )
+    };
+    let certified = CertifiedKey::new(
+        chain,
+        provider
+            .key_provider
+            .load_private_key(key)
+            .map_err(unsupported)?,
+    );
     // rustls cannot parse version 1 certificates for its own comparison, but brokers accept them.
     let public = public.and_then(|public| public.to_der().ok());
-    if certified.key.public_key().is_none_or(|own| Some(own.as_ref()) != public.as_deref()) {
+    if certified
+        .key
+        .public_key()
+        .is_none_or(|own| Some(own.as_ref()) != public.as_deref())
+    {
         certified.keys_match()?;
     }
     Ok(certified)
@@ -64,10 +100,19 @@ struct EcPrivateKey {
     public_key: Option<BitString>,
 }
 
-/// Completes an EC key that lacks its public half, which Java omits and ring requires. ring checks that the halves match.
-fn with_public_key(key: &PrivateKeyDer<'_>, public: &SubjectPublicKeyInfoOwned) -> Option<PrivateKeyDer<'static>> {
+/// Completes an EC key that lacks its public half, which Java omits and ring requires. ring checks
+/// that the halves match.
+fn with_public_key(
+    key: &PrivateKeyDer<'_>,
+    public: &SubjectPublicKeyInfoOwned,
+) -> Option<PrivateKeyDer<'static>> {
     let info = PrivateKeyInfo::from_der(key.secret_der()).ok()?;
-    let key = EcPrivateKey::from_der(info.private_key.as_bytes()).ok().filter(|key| key.public_key.is_none())?;
-    let complete = EcPrivateKey { public_key: Some(public.subject_public_key.clone()), ..key };
+    let key = EcPrivateKey::from_der(info.private_key.as_bytes())
+        .ok()
+        .filter(|key| key.public_key.is_none())?;
+    let complete = EcPrivateKey {
+        public_key: Some(public.subject_public_key.clone()),
+        ..key
+    };
     Some(PrivateKeyDer::Sec1(complete.to_der().ok()?.into()))
 }

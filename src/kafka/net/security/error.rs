@@ -33,8 +33,8 @@ pub enum SecurityError {
 /// Why TLS or SASL failed while connecting.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
-    /// The connection closed during the TLS handshake. A plaintext listener does this, because it reads the ClientHello as an oversized
-    /// request.
+    /// The connection closed during the TLS handshake. A plaintext listener does this, because it
+    /// reads the ClientHello as an oversized request.
     #[error("closed the connection during the TLS handshake (the listener may not use TLS): {0}")]
     TlsClosed(io::Error),
     /// The response is not TLS.
@@ -49,7 +49,8 @@ pub enum HandshakeError {
     /// The broker's certificate is expired or not yet valid.
     #[error("presented a certificate that is expired or not yet valid: {0}")]
     OutOfTime(String),
-    /// The broker sent a TLS alert during the handshake, or after it to reject the client's certificate.
+    /// The broker sent a TLS alert during the handshake, or after it to reject the client's
+    /// certificate.
     #[error("rejected the TLS connection with alert {0}{hint}", hint = alert_hint(.0))]
     Alert(String),
     /// Any other TLS error.
@@ -59,7 +60,10 @@ pub enum HandshakeError {
     #[error("closed the connection during SASL: {0}")]
     SaslClosed(io::Error),
     /// The broker does not support the mechanism.
-    #[error("does not support the SASL mechanism {mechanism}; it offers {offered}", offered = list(.offered))]
+    #[error(
+        "does not support the SASL mechanism {mechanism}; it offers {offered}",
+        offered = list(.offered)
+    )]
     MechanismRefused {
         /// The requested mechanism.
         mechanism: &'static str,
@@ -70,7 +74,12 @@ pub enum HandshakeError {
     #[error("rejected the SASL handshake: {0}; check whether the listener uses SASL")]
     SaslRefused(ErrorCode),
     /// The broker does not accept the credentials.
-    #[error("rejected {what}: {0}", what = if is_connection_quota(.0) { "the login for its quota of new connections" } else { "the credentials" })]
+    #[error(
+        "rejected {what}: {0}",
+        what = if is_connection_quota(.0) {
+            "the login for its quota of new connections"
+        } else { "the credentials" }
+    )]
     Denied(String),
     /// The broker's SCRAM messages are invalid.
     #[error("cannot be authenticated: {0}")]
@@ -90,13 +99,18 @@ pub enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A closed connection is not one, and
-    /// neither is a login that was rejected only for the rate of new connections.
+    /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A
+    /// closed connection is not one, and neither is a login that was rejected only for the rate of
+    /// new connections.
     pub(crate) fn is_authentication(&self) -> bool {
-        !matches!(self, Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_)) && !self.is_throttled()
+        !matches!(
+            self,
+            Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_)
+        ) && !self.is_throttled()
     }
 
-    /// Amazon MSK with IAM enforces its quota of new connections by rejecting logins. Only the message differs from a real rejection.
+    /// Amazon MSK with IAM enforces its quota of new connections by rejecting logins. Only the
+    /// message differs from a real rejection.
     pub(crate) fn is_throttled(&self) -> bool {
         matches!(self, Self::Denied(message) if is_connection_quota(message))
     }
@@ -104,14 +118,32 @@ impl HandshakeError {
     /// Converts this to the Java client's exception, for requests that wait for the connection.
     pub(crate) fn to_failure(&self) -> Failure {
         let (kind, code, text) = match self {
-            Self::MechanismRefused { .. } => {
-                ("UnsupportedSaslMechanismException", Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM), format!("The broker {self}"))
-            }
-            Self::Denied(text) => ("SaslAuthenticationException", Some(ErrorCode::SASL_AUTHENTICATION_FAILED), text.clone()),
-            Self::Scram(_) | Self::SaslRefused(_) | Self::Token(_) => ("SaslAuthenticationException", None, format!("The broker {self}")),
-            _ => ("SslAuthenticationException", None, format!("SSL handshake failed: the broker {self}")),
+            Self::MechanismRefused { .. } => (
+                "UnsupportedSaslMechanismException",
+                Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM),
+                format!("The broker {self}"),
+            ),
+            Self::Denied(text) => (
+                "SaslAuthenticationException",
+                Some(ErrorCode::SASL_AUTHENTICATION_FAILED),
+                text.clone(),
+            ),
+            Self::Scram(_) | Self::SaslRefused(_) | Self::Token(_) => (
+                "SaslAuthenticationException",
+                None,
+                format!("The broker {self}"),
+            ),
+            _ => (
+                "SslAuthenticationException",
+                None,
+                format!("SSL handshake failed: the broker {self}"),
+            ),
         };
-        Failure { kind: kind.to_owned(), code, text }
+        Failure {
+            kind: kind.to_owned(),
+            code,
+            text,
+        }
     }
 
     /// Classifies an I/O error of a TLS stream.
@@ -125,17 +157,22 @@ impl HandshakeError {
     pub(super) fn of_rustls(error: &rustls::Error) -> Self {
         use rustls::Error;
         match error {
-            Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => Self::UnknownAuthority,
-            Error::InvalidCertificate(error @ (CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })) => {
-                Self::WrongHost(error.to_string())
-            }
+            Error::InvalidCertificate(
+                CertificateError::UnknownIssuer | CertificateError::BadSignature,
+            ) => Self::UnknownAuthority,
+            Error::InvalidCertificate(
+                error @ (CertificateError::NotValidForName
+                | CertificateError::NotValidForNameContext { .. }),
+            ) => Self::WrongHost(error.to_string()),
             Error::InvalidCertificate(
                 error @ (CertificateError::Expired
                 | CertificateError::ExpiredContext { .. }
                 | CertificateError::NotValidYet
                 | CertificateError::NotValidYetContext { .. }),
             ) => Self::OutOfTime(error.to_string()),
-            Error::InvalidCertificate(CertificateError::Other(other)) if other.0.is::<Unverifiable>() => {
+            Error::InvalidCertificate(CertificateError::Other(other))
+                if other.0.is::<Unverifiable>() =>
+            {
                 Self::UnsupportedCertificate(other.0.to_string())
             }
             Error::AlertReceived(alert) => Self::Alert(format!("{alert:?}")),
@@ -144,7 +181,8 @@ impl HandshakeError {
         }
     }
 
-    /// Finds a TLS alert in an error of an established stream. In TLS 1.3, a broker rejects a client certificate only after the handshake.
+    /// Finds a TLS alert in an error of an established stream. In TLS 1.3, a broker rejects a
+    /// client certificate only after the handshake.
     pub(crate) fn refusal_in(error: &io::Error) -> Option<Self> {
         if let Some(rustls::Error::AlertReceived(alert)) = tls_error(error) {
             return Some(Self::Alert(format!("{alert:?}")));
@@ -164,11 +202,17 @@ fn is_connection_quota(message: &str) -> bool {
 fn alert_hint(alert: &str) -> &'static str {
     match alert {
         "CertificateRequired" => ": a client certificate is required",
-        "BadCertificate" | "UnknownCA" | "CertificateUnknown" | "CertificateExpired" => ": the client certificate was not accepted",
+        "BadCertificate" | "UnknownCA" | "CertificateUnknown" | "CertificateExpired" => {
+            ": the client certificate was not accepted"
+        }
         _ => "",
     }
 }
 
 fn list(offered: &[String]) -> String {
-    if offered.is_empty() { "none".to_owned() } else { offered.join(", ") }
+    if offered.is_empty() {
+        "none".to_owned()
+    } else {
+        offered.join(", ")
+    }
 }

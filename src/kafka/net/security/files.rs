@@ -1,4 +1,5 @@
-//! Security settings in a form that another process can use: a client properties file, and the files that it names.
+//! Security settings in a form that another process can use: a client properties file, and the
+//! files that it names.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,15 +21,23 @@ pub(crate) struct ClientFiles {
 impl ClientFiles {
     /// Properties that name no file.
     pub(crate) fn inline(properties: String) -> Self {
-        Self { properties, files: BTreeMap::new() }
+        Self {
+            properties,
+            files: BTreeMap::new(),
+        }
     }
 
     pub(super) fn add(&mut self, path: &str, content: &[u8]) {
-        self.files.insert(path.to_owned(), BASE64_STANDARD.encode(content));
+        self.files
+            .insert(path.to_owned(), BASE64_STANDARD.encode(content));
     }
 
     pub(crate) fn security(&self) -> Result<Security, PropertiesError> {
-        let read = |path: &str| BASE64_STANDARD.decode(self.files.get(path).ok_or(io::ErrorKind::NotFound)?).map_err(io::Error::other);
+        let read = |path: &str| {
+            BASE64_STANDARD
+                .decode(self.files.get(path).ok_or(io::ErrorKind::NotFound)?)
+                .map_err(io::Error::other)
+        };
         Security::of_client_properties(&self.properties, &read)
     }
 }

@@ -1,6 +1,8 @@
-//! One HTTP request on a connection of its own, to a token endpoint, a schema registry or a metrics endpoint.
+//! One HTTP request on a connection of its own, to a token endpoint, a schema registry or a metrics
+//! endpoint.
 //!
-//! Errors read as the predicate of a sentence about the server. They never show the URL, whose query may hold a key.
+//! Errors read as the predicate of a sentence about the server. They never show the URL, whose
+//! query may hold a key.
 
 use std::error::Error;
 use std::io;
@@ -19,22 +21,41 @@ use super::tls::Tls;
 /// TLS with the system's CAs for an `https:` URL.
 pub(crate) fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
     let cipher_suites = rustls::crypto::ring::DEFAULT_CIPHER_SUITES.to_vec();
-    let config = || Tls { truststore: None, keys: Vec::new(), verifies_host: true, cipher_suites }.into_config();
-    (url.scheme_str() == Some("https")).then(config).transpose().map_err(|error| format!("cannot be verified: {error}"))
+    let config = || {
+        Tls {
+            truststore: None,
+            keys: Vec::new(),
+            verifies_host: true,
+            cipher_suites,
+        }
+        .into_config()
+    };
+    (url.scheme_str() == Some("https"))
+        .then(config)
+        .transpose()
+        .map_err(|error| format!("cannot be verified: {error}"))
 }
 
-/// A client that follows no redirects and uses no proxy, so that credentials reach only the server that the user has named.
+/// A client that follows no redirects and uses no proxy, so that credentials reach only the server
+/// that the user has named.
 ///
-/// `tls` is `None` for `http:`. A host's addresses share `connect_within`, so that a silent one leaves time for the others.
-pub(crate) fn client(tls: Option<Arc<ClientConfig>>, connect_within: Duration) -> Result<Client, String> {
+/// `tls` is `None` for `http:`. A host's addresses share `connect_within`, so that a silent one
+/// leaves time for the others.
+pub(crate) fn client(
+    tls: Option<Arc<ClientConfig>>,
+    connect_within: Duration,
+) -> Result<Client, String> {
     let tls = match tls {
         Some(tls) => Arc::unwrap_or_clone(tls),
-        // reqwest needs TLS settings even for `http:`, and its defaults need a process-wide provider and the system's CAs.
-        None => ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|error| format!("cannot be requested: {error}"))?
-            .with_root_certificates(RootCertStore::empty())
-            .with_no_client_auth(),
+        // reqwest needs TLS settings even for `http:`, and its defaults need a process-wide
+        // provider and the system's CAs.
+        None => {
+            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+                .with_safe_default_protocol_versions()
+                .map_err(|error| format!("cannot be requested: {error}"))?
+                .with_root_certificates(RootCertStore::empty())
+                .with_no_client_auth()
+        }
     };
     Client::builder()
         .tls_backend_preconfigured(tls)
@@ -46,11 +67,21 @@ pub(crate) fn client(tls: Option<Arc<ClientConfig>>, connect_within: Duration) -
 }
 
 /// The caller must apply a timeout.
-pub(crate) async fn exchange(request: RequestBuilder, response_mib_max: usize) -> Result<(StatusCode, Bytes), String> {
-    let response = request.send().await.map_err(|error| describe(&error.without_url()))?;
+pub(crate) async fn exchange(
+    request: RequestBuilder,
+    response_mib_max: usize,
+) -> Result<(StatusCode, Bytes), String> {
+    let response = request
+        .send()
+        .await
+        .map_err(|error| describe(&error.without_url()))?;
     let status = response.status();
-    let body = Limited::new(Body::from(response), response_mib_max << 20).collect().await;
-    let body = body.map_err(|_| format!("sent a truncated response, or one larger than {response_mib_max} MiB"))?;
+    let body = Limited::new(Body::from(response), response_mib_max << 20)
+        .collect()
+        .await;
+    let body = body.map_err(|_| {
+        format!("sent a truncated response, or one larger than {response_mib_max} MiB")
+    })?;
     Ok((status, body.to_bytes()))
 }
 
@@ -69,7 +100,10 @@ fn describe(error: &reqwest::Error) -> String {
 
 fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
     // The `source` of an I/O error skips the error that it wraps.
-    match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+    match error
+        .downcast_ref::<io::Error>()
+        .and_then(io::Error::get_ref)
+    {
         Some(wrapped) => root_cause(wrapped),
         None => error.source().map_or(error, root_cause),
     }
@@ -101,7 +135,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_redirect_is_not_followed() {
-        let (status, _) = get("http", "HTTP/1.1 307 Moved\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+        let (status, _) = get(
+            "http",
+            "HTTP/1.1 307 Moved\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n",
+        )
+        .await
+        .unwrap();
         assert_eq!(status, StatusCode::TEMPORARY_REDIRECT);
     }
 
@@ -109,18 +148,30 @@ mod tests {
     async fn a_response_without_a_length_may_reach_the_limit_but_not_exceed_it() {
         let response = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(1 << 20));
         assert_eq!(get("http", &response).await.unwrap().1.len(), 1 << 20);
-        assert!(get("http", &(response + "x")).await.unwrap_err().ends_with("larger than 1 MiB"));
+        assert!(
+            get("http", &(response + "x"))
+                .await
+                .unwrap_err()
+                .ends_with("larger than 1 MiB")
+        );
     }
 
     #[tokio::test]
     async fn errors_name_the_cause_but_not_the_url() {
         for (scheme, response, expected) in [
             ("http", "SSH-2.0\r\n", "did not send an HTTP response: "),
-            ("https", "HTTP/1.1 400 Bad Request\r\n\r\n", "did not respond with TLS"),
+            (
+                "https",
+                "HTTP/1.1 400 Bad Request\r\n\r\n",
+                "did not respond with TLS",
+            ),
             ("https", "", "is unreachable: tls handshake eof"),
         ] {
             let error = get(scheme, response).await.unwrap_err();
-            assert!(error.starts_with(expected) && !error.contains("pencil"), "{error}");
+            assert!(
+                error.starts_with(expected) && !error.contains("pencil"),
+                "{error}"
+            );
         }
     }
 }

@@ -15,7 +15,10 @@ pub struct Identity {
 
 impl From<&str> for Identity {
     fn from(client_id: &str) -> Self {
-        Self { client_id: Arc::from(client_id), security: Security::plaintext() }
+        Self {
+            client_id: Arc::from(client_id),
+            security: Security::plaintext(),
+        }
     }
 }
 
@@ -23,6 +26,9 @@ impl Security {
     /// The identity of a client that uses these settings.
     #[must_use]
     pub fn named(&self, client_id: &str) -> Identity {
-        Identity { client_id: Arc::from(client_id), security: self.clone() }
+        Identity {
+            client_id: Arc::from(client_id),
+            security: self.clone(),
+        }
     }
 }

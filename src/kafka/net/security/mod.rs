@@ -1,7 +1,8 @@
-//! Secures connections to brokers with TLS, SASL, both or neither. Called by `connector` and `link` for the producer, and by `rpc` for all
-//! other connections.
+//! Secures connections to brokers with TLS, SASL, both or neither. Called by `connector` and `link`
+//! for the producer, and by `rpc` for all other connections.
 //!
-//! Authentication is part of connecting, so the producer's core sees only its outcome. Settings come from `cli` and `cluster`.
+//! Authentication is part of connecting, so the producer's core sees only its outcome. Settings
+//! come from `cli` and `cluster`.
 
 mod client_keys;
 mod error;
@@ -84,21 +85,40 @@ impl Security {
     ///
     /// # Errors
     /// The certificates or the key are invalid.
-    pub fn new(tls: Option<&TlsSettings>, credentials: Option<Credentials>) -> Result<Self, SecurityError> {
-        let tls = tls.map(|settings| Tls::of(settings)?.into_config()).transpose()?;
-        Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), ..Self::default() })
+    pub fn new(
+        tls: Option<&TlsSettings>,
+        credentials: Option<Credentials>,
+    ) -> Result<Self, SecurityError> {
+        let tls = tls
+            .map(|settings| Tls::of(settings)?.into_config())
+            .transpose()?;
+        Ok(Self {
+            tls,
+            sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))),
+            ..Self::default()
+        })
     }
 
-    /// The settings of the proxy, and those of its clients. The proxy handles TLS and tokens, and its clients handle passwords.
+    /// The settings of the proxy, and those of its clients. The proxy handles TLS and tokens, and
+    /// its clients handle passwords.
     pub(crate) fn split(&self) -> (Self, Self) {
         if self.uses_oauth() {
             return (self.clone(), Self::default());
         }
-        (self.without_sasl(), Self { sasl: self.sasl.clone(), ..Self::default() })
+        (
+            self.without_sasl(),
+            Self {
+                sasl: self.sasl.clone(),
+                ..Self::default()
+            },
+        )
     }
 
     pub(crate) fn without_sasl(&self) -> Self {
-        Self { sasl: None, ..self.clone() }
+        Self {
+            sasl: None,
+            ..self.clone()
+        }
     }
 
     pub(crate) fn has_sasl(&self) -> bool {
@@ -126,13 +146,25 @@ impl Security {
 
     /// The user and password, unless there is no SASL or it uses OAuth.
     pub(crate) fn credentials(&self) -> Option<&Credentials> {
-        if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() { Some(credentials) } else { None }
+        if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() {
+            Some(credentials)
+        } else {
+            None
+        }
     }
 
-    /// The user that Kafka's default principal builder gives a connection. `None`: a token or a certificate decides that.
+    /// The user that Kafka's default principal builder gives a connection. `None`: a token or a
+    /// certificate decides that.
     pub(crate) fn principal(&self) -> Option<&str> {
-        let has_certificate = self.tls.as_ref().is_some_and(|tls| tls.client_auth_cert_resolver.has_certs());
-        if self.has_sasl() { Some(&self.credentials()?.user) } else { (!has_certificate).then_some("ANONYMOUS") }
+        let has_certificate = self
+            .tls
+            .as_ref()
+            .is_some_and(|tls| tls.client_auth_cert_resolver.has_certs());
+        if self.has_sasl() {
+            Some(&self.credentials()?.user)
+        } else {
+            (!has_certificate).then_some("ANONYMOUS")
+        }
     }
 
     pub(crate) fn uses_oauth(&self) -> bool {
@@ -145,7 +177,8 @@ impl Security {
         protocol(self.tls.is_some(), self.sasl.is_some())
     }
 
-    /// Runs the TLS and then the SASL handshake on a connection to `host`. The caller must apply a timeout.
+    /// Runs the TLS and then the SASL handshake on a connection to `host`. The caller must apply a
+    /// timeout.
     ///
     /// # Errors
     /// Either side rejected the other, or the connection closed.
@@ -156,7 +189,10 @@ impl Security {
         client_id: &StrBytes,
     ) -> Result<Secured<S>, HandshakeError> {
         let (stream, session) = self.open(stream, host, client_id).await?;
-        Ok(Secured { stream, lifetime: session.map(|session| session.lifetime) })
+        Ok(Secured {
+            stream,
+            lifetime: session.map(|session| session.lifetime),
+        })
     }
 
     /// Like `secure`, but returns the SASL session if the broker limits its lifetime.
@@ -174,8 +210,9 @@ impl Security {
         Ok((stream, session))
     }
 
-    /// Fetches the OAuth token, if one is needed, so that a slow token endpoint is not mistaken for a slow broker. A failure is cached, and
-    /// reported by the connections that follow. Returns false if they will fail for that reason.
+    /// Fetches the OAuth token, if one is needed, so that a slow token endpoint is not mistaken for
+    /// a slow broker. A failure is cached, and reported by the connections that follow. Returns
+    /// false if they will fail for that reason.
     pub(crate) async fn prefetch_token(&self) -> bool {
         match self.sasl.as_deref() {
             Some(Sasl::OAuth(source)) => source.first_message().await.is_ok(),
@@ -189,14 +226,21 @@ async fn connect_tls<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     host: &str,
 ) -> Result<Stream<S>, HandshakeError> {
-    let Some(config) = config else { return Ok(Stream::Plain(stream)) };
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| HandshakeError::Tls(format!("{host}: {error}")))?;
-    // The handshakes are boxed, because their state would enlarge every attempt of thousands of plaintext clients.
+    let Some(config) = config else {
+        return Ok(Stream::Plain(stream));
+    };
+    let name = ServerName::try_from(host.to_owned())
+        .map_err(|error| HandshakeError::Tls(format!("{host}: {error}")))?;
+    // The handshakes are boxed, because their state would enlarge every attempt of thousands of
+    // plaintext clients.
     let connecting = Box::pin(TlsConnector::from(Arc::clone(config)).connect(name, stream));
-    Ok(Stream::Tls(Box::new(connecting.await.map_err(HandshakeError::of_tls)?)))
+    Ok(Stream::Tls(Box::new(
+        connecting.await.map_err(HandshakeError::of_tls)?,
+    )))
 }
 
-/// Whether an invalid frame length is the start of a TLS alert, which means that plaintext was sent to a TLS listener.
+/// Whether an invalid frame length is the start of a TLS alert, which means that plaintext was sent
+/// to a TLS listener.
 pub(crate) fn looks_like_tls(error: &WireError) -> bool {
     matches!(error, WireError::FrameLength(length) if length >> 16 == 0x1503)
 }

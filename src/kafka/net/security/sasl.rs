@@ -1,7 +1,8 @@
-//! The SASL exchange (KIP-152) as a state machine: ApiVersions, SaslHandshake, then SaslAuthenticate until both sides are done. `session`
-//! does the I/O.
+//! The SASL exchange (KIP-152) as a state machine: ApiVersions, SaslHandshake, then
+//! SaslAuthenticate until both sides are done. `session` does the I/O.
 //!
-//! As in Java's `SaslClientAuthenticator`, the exchange precedes a ready connection, whose user then sends ApiVersions again.
+//! As in Java's `SaslClientAuthenticator`, the exchange precedes a ready connection, whose user
+//! then sends ApiVersions again.
 
 use std::time::Duration;
 
@@ -14,15 +15,19 @@ use super::scram::{SaltedCache, Scram, ScramError, nonce};
 use super::secret::Secret;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
-use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
+use crate::kafka::wire::producer_messages::{
+    API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions,
+};
 use crate::kafka::wire::scram::ScramHash;
 use crate::masking::Masker;
 
 /// The only version that wraps tokens in Kafka requests. Supported since Kafka 1.0.
 const HANDSHAKE_VERSION: i16 = 1;
-/// As in Java, re-authentication uses the highest correlation IDs, which distinguish its responses from those still in flight.
+/// As in Java, re-authentication uses the highest correlation IDs, which distinguish its responses
+/// from those still in flight.
 const REAUTHENTICATION_IDS_FROM: i32 = i32::MAX - 7;
-/// Kafka's name of the token mechanism. The public [`Mechanism`] lists only those that use a password.
+/// Kafka's name of the token mechanism. The public [`Mechanism`] lists only those that use a
+/// password.
 pub(super) const OAUTHBEARER: &str = "OAUTHBEARER";
 
 /// A password-based SASL mechanism.
@@ -52,7 +57,9 @@ impl Mechanism {
 
     /// Parses a value of `sasl.mechanism`.
     pub(crate) fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
+        Self::ALL
+            .into_iter()
+            .find(|mechanism| mechanism.name() == name)
     }
 }
 
@@ -111,14 +118,27 @@ enum LoginStage<'a> {
 }
 
 impl<'a> Login<'a> {
-    pub(super) fn begin(proof: Proof<'a>, client_id: &StrBytes) -> Result<(Self, LoginStep), HandshakeError> {
+    pub(super) fn begin(
+        proof: Proof<'a>,
+        client_id: &StrBytes,
+    ) -> Result<(Self, LoginStep), HandshakeError> {
         let requested = API_VERSIONS_VERSION_MAX;
         let frame = encode_api_versions(0, client_id, requested)?;
         let stage = LoginStage::Versions { requested };
-        Ok((Self { proof, client_id: client_id.clone(), correlation_id: 0, authenticate_version: 0, stage }, LoginStep::Send(frame)))
+        Ok((
+            Self {
+                proof,
+                client_id: client_id.clone(),
+                correlation_id: 0,
+                authenticate_version: 0,
+                stage,
+            },
+            LoginStep::Send(frame),
+        ))
     }
 
-    /// A re-authentication. It starts with SaslHandshake, the only request that a broker accepts after the session has expired.
+    /// A re-authentication. It starts with SaslHandshake, the only request that a broker accepts
+    /// after the session has expired.
     pub(super) fn reauthenticate(
         proof: Proof<'a>,
         client_id: &StrBytes,
@@ -126,7 +146,13 @@ impl<'a> Login<'a> {
     ) -> Result<(Self, LoginStep), HandshakeError> {
         let client_id = client_id.clone();
         let correlation_id = REAUTHENTICATION_IDS_FROM;
-        let mut login = Self { proof, client_id, correlation_id, authenticate_version, stage: LoginStage::Handshake };
+        let mut login = Self {
+            proof,
+            client_id,
+            correlation_id,
+            authenticate_version,
+            stage: LoginStage::Handshake,
+        };
         let step = login.send_handshake()?;
         Ok((login, step))
     }
@@ -145,7 +171,10 @@ impl<'a> Login<'a> {
             // RFC 7628: a broker rejects a token by responding with a JSON status.
             LoginStage::Bearer => match self.decode_authenticate(frame)? {
                 (status, lifetime) if status.is_empty() => Ok(LoginStep::Done { lifetime }),
-                (status, _) => Err(HandshakeError::Denied(format!("invalid OAuth token: {}", String::from_utf8_lossy(&status)))),
+                (status, _) => Err(HandshakeError::Denied(format!(
+                    "invalid OAuth token: {}",
+                    String::from_utf8_lossy(&status)
+                ))),
             },
             LoginStage::ScramFirst(mut scram) => {
                 let (token, _) = self.decode_authenticate(frame)?;
@@ -161,12 +190,20 @@ impl<'a> Login<'a> {
         }
     }
 
-    fn on_api_versions(&mut self, frame: Bytes, requested: i16) -> Result<LoginStep, HandshakeError> {
+    fn on_api_versions(
+        &mut self,
+        frame: Bytes,
+        requested: i16,
+    ) -> Result<LoginStep, HandshakeError> {
         match decode_api_versions(frame, requested)? {
             DecodedApiVersions::AskAgain(lower) => {
                 self.stage = LoginStage::Versions { requested: lower };
                 self.correlation_id += 1;
-                Ok(LoginStep::Send(encode_api_versions(self.correlation_id, &self.client_id, lower)?))
+                Ok(LoginStep::Send(encode_api_versions(
+                    self.correlation_id,
+                    &self.client_id,
+                    lower,
+                )?))
             }
             DecodedApiVersions::Refused(code) => Err(HandshakeError::SaslRefused(code)),
             DecodedApiVersions::Versions { versions, .. } => {
@@ -183,7 +220,10 @@ impl<'a> Login<'a> {
 
     fn send_handshake(&mut self) -> Result<LoginStep, HandshakeError> {
         let mechanism = StrBytes::from_static_str(self.proof.mechanism());
-        self.send(&SaslHandshakeRequest::default().with_mechanism(mechanism), HANDSHAKE_VERSION)
+        self.send(
+            &SaslHandshakeRequest::default().with_mechanism(mechanism),
+            HANDSHAKE_VERSION,
+        )
     }
 
     fn on_handshake(&mut self, frame: Bytes) -> Result<LoginStep, HandshakeError> {
@@ -191,12 +231,26 @@ impl<'a> Login<'a> {
         match ErrorCode::from_wire(response.error_code) {
             None => {}
             Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM) => {
-                let offered = response.mechanisms.iter().map(ToString::to_string).collect();
-                return Err(HandshakeError::MechanismRefused { mechanism: self.proof.mechanism(), offered });
+                let offered = response
+                    .mechanisms
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect();
+                return Err(HandshakeError::MechanismRefused {
+                    mechanism: self.proof.mechanism(),
+                    offered,
+                });
             }
             Some(code) => return Err(HandshakeError::SaslRefused(code)),
         }
-        let (Credentials { mechanism, user, password }, salted) = match self.proof {
+        let (
+            Credentials {
+                mechanism,
+                user,
+                password,
+            },
+            salted,
+        ) = match self.proof {
             Proof::Password(credentials, salted) => (credentials, salted),
             Proof::Bearer(message) => {
                 self.stage = LoginStage::Bearer;
@@ -218,24 +272,41 @@ impl<'a> Login<'a> {
     }
 
     /// Decodes a SaslAuthenticate response into its token and the session lifetime.
-    fn decode_authenticate(&self, frame: Bytes) -> Result<(Bytes, Option<Duration>), HandshakeError> {
-        let response = decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
+    fn decode_authenticate(
+        &self,
+        frame: Bytes,
+    ) -> Result<(Bytes, Option<Duration>), HandshakeError> {
+        let response =
+            decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
         if let Some(code) = ErrorCode::from_wire(response.error_code) {
             let own = match self.proof {
                 Proof::Password(credentials, _) => Some(credentials.password.expose()),
-                Proof::Bearer(message) => message.expose().split('\u{1}').find_map(|pair| pair.strip_prefix("auth=Bearer ")),
+                Proof::Bearer(message) => message
+                    .expose()
+                    .split('\u{1}')
+                    .find_map(|pair| pair.strip_prefix("auth=Bearer ")),
             };
-            let message =
-                response.error_message.filter(|message| !message.is_empty()).map(|message| Masker::new(own).mask(&message).into());
-            return Err(HandshakeError::Denied(message.unwrap_or_else(|| code.default_message().to_owned())));
+            let message = response
+                .error_message
+                .filter(|message| !message.is_empty())
+                .map(|message| Masker::new(own).mask(&message).into());
+            return Err(HandshakeError::Denied(
+                message.unwrap_or_else(|| code.default_message().to_owned()),
+            ));
         }
-        let lifetime = u64::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        let lifetime = u64::try_from(response.session_lifetime_ms)
+            .ok()
+            .filter(|ms| *ms > 0)
+            .map(Duration::from_millis);
         Ok((response.auth_bytes, lifetime))
     }
 
     fn send_token(&mut self, token: &str) -> Result<LoginStep, HandshakeError> {
         let token = Bytes::copy_from_slice(token.as_bytes());
-        self.send(&SaslAuthenticateRequest::default().with_auth_bytes(token), self.authenticate_version)
+        self.send(
+            &SaslAuthenticateRequest::default().with_auth_bytes(token),
+            self.authenticate_version,
+        )
     }
 
     fn send<R: Request>(&mut self, request: &R, version: i16) -> Result<LoginStep, HandshakeError> {
@@ -243,7 +314,11 @@ impl<'a> Login<'a> {
         let frame = encode_request(self.correlation_id, &self.client_id, version, request);
         // The codec's error message could contain the secret being encoded.
         let redact = |error| match error {
-            WireError::Encode { api, version, .. } => WireError::Encode { api, version, reason: "a field cannot be encoded".to_owned() },
+            WireError::Encode { api, version, .. } => WireError::Encode {
+                api,
+                version,
+                reason: "a field cannot be encoded".to_owned(),
+            },
             other => other,
         };
         Ok(LoginStep::Send(frame.map_err(redact)?))

@@ -1,6 +1,8 @@
-//! The client side of SCRAM (RFC 5802, RFC 7677) as Kafka implements it: no channel binding, and passwords as plain UTF-8.
+//! The client side of SCRAM (RFC 5802, RFC 7677) as Kafka implements it: no channel binding, and
+//! passwords as plain UTF-8.
 //!
-//! No general-purpose library is used, because Kafka does not apply SASLprep to names and passwords (see `ScramFormatter.normalize`).
+//! No general-purpose library is used, because Kafka does not apply SASLprep to names and passwords
+//! (see `ScramFormatter.normalize`).
 
 use std::num::NonZeroU32;
 
@@ -29,7 +31,10 @@ pub enum ScramError {
     #[error("the broker's nonce does not match the client's")]
     ForeignNonce,
     /// Too few iterations, or too many.
-    #[error("the broker requires {0} iterations; the supported range is {ITERATIONS_MIN} to {ITERATIONS_MAX}")]
+    #[error(
+        "the broker requires {0} iterations; the supported range is {ITERATIONS_MIN} to \
+         {ITERATIONS_MAX}"
+    )]
     Iterations(u32),
     /// The broker returned an error.
     #[error("the broker returned an error: {0}")]
@@ -45,8 +50,9 @@ pub enum ScramError {
     NoRandomness,
 }
 
-/// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all connections, so computing it for each
-/// would slow down the load generator. The Java client does not cache it.
+/// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all
+/// connections, so computing it for each would slow down the load generator. The Java client does
+/// not cache it.
 #[derive(Default, derive_more::Debug)]
 #[debug("[hidden]")]
 pub(super) struct SaltedCache(Mutex<Option<SaltedPassword>>);
@@ -59,13 +65,25 @@ struct SaltedPassword {
 
 impl SaltedCache {
     /// Returns the salted password. Concurrent callers wait for a single computation.
-    fn get(&self, hash: ScramHash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+    fn get(
+        &self,
+        hash: ScramHash,
+        password: &Secret,
+        salt: &[u8],
+        iterations: NonZeroU32,
+    ) -> Vec<u8> {
         let mut cached = self.0.lock();
         match &*cached {
-            Some(cached) if cached.salt == salt && cached.iterations == iterations => cached.salted.clone(),
+            Some(cached) if cached.salt == salt && cached.iterations == iterations => {
+                cached.salted.clone()
+            }
             _ => {
                 let salted = hash.salted(password.expose(), salt, iterations);
-                *cached = Some(SaltedPassword { salt: salt.to_vec(), iterations, salted: salted.clone() });
+                *cached = Some(SaltedPassword {
+                    salt: salt.to_vec(),
+                    iterations,
+                    salted: salted.clone(),
+                });
                 salted
             }
         }
@@ -116,24 +134,48 @@ impl ScramVerifier {
             Mechanism::Plain => return Err(ScramError::OtherMechanism(Mechanism::Plain.name())),
         };
         let salt = nonce()?.into_bytes();
-        let salted_password = hash.salted(credentials.password.expose(), &salt, NonZeroU32::MIN.saturating_add(ITERATIONS_MIN - 1));
-        Ok(Self { mechanism, iterations: ITERATIONS_MIN.cast_signed(), salt, salted_password })
+        let salted_password = hash.salted(
+            credentials.password.expose(),
+            &salt,
+            NonZeroU32::MIN.saturating_add(ITERATIONS_MIN - 1),
+        );
+        Ok(Self {
+            mechanism,
+            iterations: ITERATIONS_MIN.cast_signed(),
+            salt,
+            salted_password,
+        })
     }
 }
 
 /// A nonce: printable, without a comma.
 pub(super) fn nonce() -> Result<String, ScramError> {
     let mut bytes = [0; NONCE_BYTES];
-    ring::rand::SystemRandom::new().fill(&mut bytes).map_err(|_| ScramError::NoRandomness)?;
+    ring::rand::SystemRandom::new()
+        .fill(&mut bytes)
+        .map_err(|_| ScramError::NoRandomness)?;
     Ok(BASE64.encode(bytes))
 }
 
 impl<'a> Scram<'a> {
     /// `salted` must be used with this password only.
-    pub(super) fn new(hash: ScramHash, user: &str, password: &'a Secret, salted: &'a SaltedCache, client_nonce: String) -> Self {
+    pub(super) fn new(
+        hash: ScramHash,
+        user: &str,
+        password: &'a Secret,
+        salted: &'a SaltedCache,
+        client_nonce: String,
+    ) -> Self {
         let user = user.replace('=', "=3D").replace(',', "=2C");
         let client_first_bare = format!("n={user},r={client_nonce}");
-        Self { hash, password, salted, client_nonce, client_first_bare, expected: None }
+        Self {
+            hash,
+            password,
+            salted,
+            client_nonce,
+            client_first_bare,
+            expected: None,
+        }
     }
 
     pub(super) fn client_first(&self) -> String {
@@ -148,10 +190,21 @@ impl<'a> Scram<'a> {
         if !nonce.starts_with(&self.client_nonce) || nonce.len() == self.client_nonce.len() {
             return Err(ScramError::ForeignNonce);
         }
-        let salt = field(server_first, 's').and_then(|salt| BASE64.decode(salt).ok()).ok_or(ScramError::Malformed('s'))?;
-        let iterations: u32 = field(server_first, 'i').and_then(|count| count.parse().ok()).ok_or(ScramError::Malformed('i'))?;
-        let accepted = Some(iterations).filter(|count| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(count)).and_then(NonZeroU32::new);
-        let salted = self.salted.get(self.hash, self.password, &salt, accepted.ok_or(ScramError::Iterations(iterations))?);
+        let salt = field(server_first, 's')
+            .and_then(|salt| BASE64.decode(salt).ok())
+            .ok_or(ScramError::Malformed('s'))?;
+        let iterations: u32 = field(server_first, 'i')
+            .and_then(|count| count.parse().ok())
+            .ok_or(ScramError::Malformed('i'))?;
+        let accepted = Some(iterations)
+            .filter(|count| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(count))
+            .and_then(NonZeroU32::new);
+        let salted = self.salted.get(
+            self.hash,
+            self.password,
+            &salt,
+            accepted.ok_or(ScramError::Iterations(iterations))?,
+        );
         let keys = ScramKeys::new(self.hash, &salted);
 
         let without_proof = format!("c=biws,r={nonce}");
@@ -166,14 +219,25 @@ impl<'a> Scram<'a> {
         if let Some(error) = field(server_final, 'e') {
             return Err(ScramError::Reported(error.to_owned()));
         }
-        let signature = field(server_final, 'v').and_then(|signature| BASE64.decode(signature).ok()).ok_or(ScramError::Malformed('v'))?;
+        let signature = field(server_final, 'v')
+            .and_then(|signature| BASE64.decode(signature).ok())
+            .ok_or(ScramError::Malformed('v'))?;
         let expected = self.expected.as_ref().ok_or(ScramError::NotProven)?;
-        if expected.keys.is_server_signature(&expected.auth_message, &signature) { Ok(()) } else { Err(ScramError::NotProven) }
+        if expected
+            .keys
+            .is_server_signature(&expected.auth_message, &signature)
+        {
+            Ok(())
+        } else {
+            Err(ScramError::NotProven)
+        }
     }
 }
 
 fn field(message: &str, name: char) -> Option<&str> {
-    message.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
+    message
+        .split(',')
+        .find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }
 
 #[cfg(test)]
@@ -181,7 +245,8 @@ mod tests {
     use super::*;
 
     const CLIENT_NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
-    const SERVER_FIRST: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+    const SERVER_FIRST: &str =
+        "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
     const SERVER_FINAL: &str = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
 
     /// The password from RFC 7677, with an empty cache.
@@ -190,7 +255,13 @@ mod tests {
     }
 
     fn conversation((password, salted): &(Secret, SaltedCache)) -> Scram<'_> {
-        Scram::new(ScramHash::Sha256, "user", password, salted, CLIENT_NONCE.to_owned())
+        Scram::new(
+            ScramHash::Sha256,
+            "user",
+            password,
+            salted,
+            CLIENT_NONCE.to_owned(),
+        )
     }
 
     #[test]
@@ -200,7 +271,8 @@ mod tests {
         assert_eq!(scram.client_first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
         assert_eq!(
             scram.client_final(SERVER_FIRST).unwrap(),
-            "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
+            "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
+             p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
         );
         assert_eq!(scram.verify(SERVER_FINAL), Ok(()));
     }
@@ -209,10 +281,20 @@ mod tests {
     fn an_invalid_server_signature_is_rejected() {
         let pencil = pencil();
         let mut scram = conversation(&pencil);
-        assert_eq!(scram.verify(SERVER_FINAL), Err(ScramError::NotProven), "before anything was said");
+        assert_eq!(
+            scram.verify(SERVER_FINAL),
+            Err(ScramError::NotProven),
+            "before anything was said"
+        );
         scram.client_final(SERVER_FIRST).unwrap();
-        assert_eq!(scram.verify(&SERVER_FINAL.replace("6rri", "7rri")), Err(ScramError::NotProven));
-        assert_eq!(scram.verify("e=other-error"), Err(ScramError::Reported("other-error".to_owned())));
+        assert_eq!(
+            scram.verify(&SERVER_FINAL.replace("6rri", "7rri")),
+            Err(ScramError::NotProven)
+        );
+        assert_eq!(
+            scram.verify("e=other-error"),
+            Err(ScramError::Reported("other-error".to_owned()))
+        );
         assert_eq!(scram.verify(""), Err(ScramError::Malformed('v')));
     }
 
@@ -220,26 +302,57 @@ mod tests {
     fn an_invalid_server_first_message_is_rejected() {
         let rows = [
             ("r=other,s=W22Z,i=4096", ScramError::ForeignNonce),
-            ("r=rOprNGfwEbeRWgbNEkqO,s=W22Z,i=4096", ScramError::ForeignNonce),
+            (
+                "r=rOprNGfwEbeRWgbNEkqO,s=W22Z,i=4096",
+                ScramError::ForeignNonce,
+            ),
             ("s=W22Z,i=4096", ScramError::Malformed('r')),
-            ("r=rOprNGfwEbeRWgbNEkqOx,s=!,i=4096", ScramError::Malformed('s')),
-            ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=many", ScramError::Malformed('i')),
-            ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4095", ScramError::Iterations(4095)),
-            ("r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4000000000", ScramError::Iterations(4_000_000_000)),
-            ("e=unknown-user", ScramError::Reported("unknown-user".to_owned())),
+            (
+                "r=rOprNGfwEbeRWgbNEkqOx,s=!,i=4096",
+                ScramError::Malformed('s'),
+            ),
+            (
+                "r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=many",
+                ScramError::Malformed('i'),
+            ),
+            (
+                "r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4095",
+                ScramError::Iterations(4095),
+            ),
+            (
+                "r=rOprNGfwEbeRWgbNEkqOx,s=W22Z,i=4000000000",
+                ScramError::Iterations(4_000_000_000),
+            ),
+            (
+                "e=unknown-user",
+                ScramError::Reported("unknown-user".to_owned()),
+            ),
         ];
         for (message, expected) in rows {
-            assert_eq!(conversation(&pencil()).client_final(message), Err(expected), "{message}");
+            assert_eq!(
+                conversation(&pencil()).client_final(message),
+                Err(expected),
+                "{message}"
+            );
         }
     }
 
     #[test]
     fn names_are_escaped_nonces_differ_and_nothing_secret_is_shown() {
         let (password, salted) = pencil();
-        let scram = Scram::new(ScramHash::Sha512, "a,b=c", &password, &salted, "x".to_owned());
+        let scram = Scram::new(
+            ScramHash::Sha512,
+            "a,b=c",
+            &password,
+            &salted,
+            "x".to_owned(),
+        );
         assert_eq!(scram.client_first(), "n,,n=a=2Cb=3Dc,r=x");
         let nonces = [nonce().unwrap(), nonce().unwrap()];
-        assert!(nonces[0] != nonces[1] && !nonces[0].contains(','), "{nonces:?}");
+        assert!(
+            nonces[0] != nonces[1] && !nonces[0].contains(','),
+            "{nonces:?}"
+        );
         let pencil = pencil();
         let mut scram = conversation(&pencil);
         scram.client_final(SERVER_FIRST).unwrap();
@@ -249,9 +362,28 @@ mod tests {
     #[test]
     fn a_salted_password_is_cached_until_its_salt_or_iterations_change() {
         let (password, salted) = pencil();
-        let of = |salt: &[u8], iterations| salted.get(ScramHash::Sha256, &password, salt, NonZeroU32::new(iterations).unwrap());
-        let fresh = |salt: &[u8], iterations| ScramHash::Sha256.salted(password.expose(), salt, NonZeroU32::new(iterations).unwrap());
-        for (salt, iterations) in [(b"one", 1), (b"one", 1), (b"two", 1), (b"two", 2), (b"one", 1)] {
+        let of = |salt: &[u8], iterations| {
+            salted.get(
+                ScramHash::Sha256,
+                &password,
+                salt,
+                NonZeroU32::new(iterations).unwrap(),
+            )
+        };
+        let fresh = |salt: &[u8], iterations| {
+            ScramHash::Sha256.salted(
+                password.expose(),
+                salt,
+                NonZeroU32::new(iterations).unwrap(),
+            )
+        };
+        for (salt, iterations) in [
+            (b"one", 1),
+            (b"one", 1),
+            (b"two", 1),
+            (b"two", 2),
+            (b"one", 1),
+        ] {
             assert_eq!(of(salt, iterations), fresh(salt, iterations));
         }
         assert_eq!(format!("{salted:?}"), "[hidden]");

@@ -9,8 +9,8 @@ use super::scram::{self, ScramError};
 
 const HIDDEN: &str = "[hidden]";
 
-/// A secret that `Debug` and `Display` hide and that cannot be serialised. Only [`Secret::expose`] reads it, for use in a connection or a
-/// broker's container.
+/// A secret that `Debug` and `Display` hide and that cannot be serialised. Only [`Secret::expose`]
+/// reads it, for use in a connection or a broker's container.
 #[derive(Clone)]
 pub struct Secret(Arc<SecretString>);
 
@@ -63,7 +63,10 @@ mod tests {
     #[test]
     fn a_secret_is_never_shown() {
         let secret = Secret::new("pencil");
-        assert_eq!(format!("{secret} {secret:?} {:#?}", Some(&secret)), "[hidden] [hidden] Some(\n    [hidden],\n)");
+        assert_eq!(
+            format!("{secret} {secret:?} {:#?}", Some(&secret)),
+            "[hidden] [hidden] Some(\n    [hidden],\n)"
+        );
         assert_eq!(secret.expose(), "pencil");
     }
 }

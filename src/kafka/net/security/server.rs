@@ -1,4 +1,5 @@
-//! The server's side of TLS, for the listeners of the proxy, and the truststores with which clients accept it.
+//! The server's side of TLS, for the listeners of the proxy, and the truststores with which clients
+//! accept it.
 
 use std::io;
 use std::sync::{Arc, LazyLock};
@@ -34,11 +35,18 @@ impl ServerTls {
         let key = pem::private_key(text, "").map_err(|error| error.to_string())?;
         let certificate = chain[0].clone();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let key = client_keys::load(KeyEntry { chain, key }, &provider).map_err(|error| error.to_string())?;
-        let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let config = builder.map_err(|error| error.to_string())?.with_no_client_auth();
+        let key = client_keys::load(KeyEntry { chain, key }, &provider)
+            .map_err(|error| error.to_string())?;
+        let builder =
+            ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let config = builder
+            .map_err(|error| error.to_string())?
+            .with_no_client_auth();
         let config = config.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
-        Ok(Self { config: Arc::new(ArcSwap::from_pointee(config)), certificate })
+        Ok(Self {
+            config: Arc::new(ArcSwap::from_pointee(config)),
+            certificate,
+        })
     }
 
     /// Presents the other's certificate from now on, and resumes no earlier session.
@@ -48,21 +56,32 @@ impl ServerTls {
 
     /// Whether a client's connection got this certificate.
     pub(crate) fn is_peer_of(&self, stream: &super::Stream<TcpStream>) -> bool {
-        matches!(stream, super::Stream::Tls(tls) if tls.get_ref().1.peer_certificates().is_some_and(|chain| chain.contains(&self.certificate)))
+        matches!(
+            stream,
+            super::Stream::Tls(tls) if tls.get_ref().1.peer_certificates().is_some_and(
+                |chain| chain.contains(&self.certificate)
+            )
+        )
     }
 
     pub(crate) fn is_valid_for(&self, host: std::net::Ipv4Addr) -> bool {
         let name = ServerName::from(std::net::IpAddr::from(host));
-        ParsedCertificate::try_from(&self.certificate).and_then(|parsed| rustls::client::verify_server_name(&parsed, &name)).is_ok()
+        ParsedCertificate::try_from(&self.certificate)
+            .and_then(|parsed| rustls::client::verify_server_name(&parsed, &name))
+            .is_ok()
     }
 
-    /// An error of the kind `InvalidData` is one of TLS. Any other means that the connection has ended.
+    /// An error of the kind `InvalidData` is one of TLS. Any other means that the connection has
+    /// ended.
     pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        TlsAcceptor::from(self.config.load_full()).accept(stream).await
+        TlsAcceptor::from(self.config.load_full())
+            .accept(stream)
+            .await
     }
 }
 
-/// A CA together with the system's, so that a program which takes these as its default still reaches its other servers.
+/// A CA together with the system's, so that a program which takes these as its default still
+/// reaches its other servers.
 #[derive(Debug)]
 pub(crate) struct Truststores {
     pub(crate) pem: String,
@@ -72,8 +91,19 @@ pub(crate) struct Truststores {
 impl Truststores {
     /// `authority` is PEM.
     pub(crate) fn with(authority: &str) -> Result<Self, String> {
-        static SYSTEM: LazyLock<Vec<CertificateDer<'static>>> = LazyLock::new(|| rustls_native_certs::load_native_certs().certs);
-        let all = [&pem::certificates(authority).map_err(|error| error.to_string())?[..], &SYSTEM].concat();
-        Ok(Self { pem: all.iter().map(|der| pem::section("CERTIFICATE", der)).collect(), jks: jks::truststore(&all, TRUSTSTORE_PASSWORD) })
+        static SYSTEM: LazyLock<Vec<CertificateDer<'static>>> =
+            LazyLock::new(|| rustls_native_certs::load_native_certs().certs);
+        let all = [
+            &pem::certificates(authority).map_err(|error| error.to_string())?[..],
+            &SYSTEM,
+        ]
+        .concat();
+        Ok(Self {
+            pem: all
+                .iter()
+                .map(|der| pem::section("CERTIFICATE", der))
+                .collect(),
+            jks: jks::truststore(&all, TRUSTSTORE_PASSWORD),
+        })
     }
 }

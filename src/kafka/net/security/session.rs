@@ -1,4 +1,5 @@
-//! Runs a SASL login on a stream, and repeats it before the session expires (KIP-368). The messages themselves are in `sasl`.
+//! Runs a SASL login on a stream, and repeats it before the session expires (KIP-368). The messages
+//! themselves are in `sasl`.
 
 use std::io;
 use std::sync::Arc;
@@ -34,7 +35,10 @@ impl Sasl {
     }
 
     /// `message` holds the OAUTHBEARER message while the proof borrows it.
-    async fn proof<'a>(&'a self, message: &'a mut Option<Secret>) -> Result<Proof<'a>, HandshakeError> {
+    async fn proof<'a>(
+        &'a self,
+        message: &'a mut Option<Secret>,
+    ) -> Result<Proof<'a>, HandshakeError> {
         Ok(match self {
             Self::Password(credentials, salted) => Proof::Password(credentials, salted),
             Self::OAuth(source) => Proof::Bearer(message.insert(source.first_message().await?)),
@@ -63,12 +67,20 @@ impl Session {
         let (mut login, mut step) = Login::begin(sasl.proof(&mut message).await?, client_id)?;
         loop {
             match step {
-                LoginStep::Send(request) => step = login.on_response(exchange(stream, &mut frames, &request, Some).await?)?,
+                LoginStep::Send(request) => {
+                    step =
+                        login.on_response(exchange(stream, &mut frames, &request, Some).await?)?
+                }
                 LoginStep::Done { lifetime } => {
                     let sasl = Arc::clone(sasl);
                     let client_id = client_id.clone();
                     let authenticate_version = login.authenticate_version;
-                    return Ok(lifetime.map(|lifetime| Self { lifetime, sasl, client_id, authenticate_version }));
+                    return Ok(lifetime.map(|lifetime| Self {
+                        lifetime,
+                        sasl,
+                        client_id,
+                        authenticate_version,
+                    }));
                 }
             }
         }
@@ -88,11 +100,17 @@ impl Session {
     ) -> Result<Option<Self>, HandshakeError> {
         let sasl = Arc::clone(&self.sasl);
         let mut message = None;
-        let (mut login, mut step) = Login::reauthenticate(sasl.proof(&mut message).await?, &self.client_id, self.authenticate_version)?;
+        let (mut login, mut step) = Login::reauthenticate(
+            sasl.proof(&mut message).await?,
+            &self.client_id,
+            self.authenticate_version,
+        )?;
         loop {
             let request = match step {
                 LoginStep::Send(request) => request,
-                LoginStep::Done { lifetime } => return Ok(lifetime.map(|lifetime| Self { lifetime, ..self })),
+                LoginStep::Done { lifetime } => {
+                    return Ok(lifetime.map(|lifetime| Self { lifetime, ..self }));
+                }
             };
             let id = login.correlation_id;
             let select = |frame: Bytes| {
@@ -107,8 +125,8 @@ impl Session {
     }
 }
 
-/// Sends a request and reads frames until `select` returns one. It reads while it writes, because a broker that is blocked on an earlier
-/// response takes no more requests.
+/// Sends a request and reads frames until `select` returns one. It reads while it writes, because a
+/// broker that is blocked on an earlier response takes no more requests.
 async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     frames: &mut FrameReader,
@@ -130,7 +148,10 @@ async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
     Ok(futures_util::future::try_join(read, write).await?.0)
 }
 
-async fn read_frame(stream: &mut (impl AsyncRead + Unpin), frames: &mut FrameReader) -> Result<Bytes, HandshakeError> {
+async fn read_frame(
+    stream: &mut (impl AsyncRead + Unpin),
+    frames: &mut FrameReader,
+) -> Result<Bytes, HandshakeError> {
     let mut chunk = BytesMut::with_capacity(READ_BYTES);
     loop {
         match frames.next_frame() {

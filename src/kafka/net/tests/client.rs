@@ -31,7 +31,11 @@ impl ClientObserver for Recorder {
     }
 
     fn delivered(&self, at: Moment, delivery: &BatchDelivery<'_>) {
-        let reported = delivery.records.iter().map(|tag| RecordOutcome { at, mark: tag.mark, outcome: delivery.outcome.clone() });
+        let reported = delivery.records.iter().map(|tag| RecordOutcome {
+            at,
+            mark: tag.mark,
+            outcome: delivery.outcome.clone(),
+        });
         self.outcomes.lock().unwrap().extend(reported);
     }
 }
@@ -45,7 +49,13 @@ pub(crate) struct Client {
 }
 
 pub(crate) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
-    ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
+    ProducerConfig::from_properties(
+        &pairs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect(),
+    )
+    .unwrap()
 }
 
 impl Client {
@@ -54,12 +64,29 @@ impl Client {
         Self::start_at(cluster, vec![FakeCluster::address(1)], properties)
     }
 
-    pub(crate) fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
+    pub(crate) fn start_at(
+        cluster: &FakeCluster,
+        bootstrap: Vec<HostPort>,
+        properties: &[(&str, &str)],
+    ) -> Self {
         let recorder = Arc::new(Recorder::default());
         let observer = Arc::clone(&recorder) as Arc<dyn ClientObserver>;
         let started = cluster.clock.now();
-        let producer = Producer::start_with(cluster.clone(), config(properties), bootstrap, "fake", cluster.clock.clone(), 1, observer);
-        Self { producer, recorder, cluster: cluster.clone(), started }
+        let producer = Producer::start_with(
+            cluster.clone(),
+            config(properties),
+            bootstrap,
+            "fake",
+            cluster.clock.clone(),
+            1,
+            observer,
+        );
+        Self {
+            producer,
+            recorder,
+            cluster: cluster.clone(),
+            started,
+        }
     }
 
     /// Sends a record to a partition of `orders`; its value is its mark, in decimal.
@@ -68,7 +95,12 @@ impl Client {
     }
 
     /// Sends a record; its value is its mark, in decimal.
-    pub(crate) async fn send_to(&self, topic: &str, partition: Option<i32>, mark: u64) -> Result<(), Failure> {
+    pub(crate) async fn send_to(
+        &self,
+        topic: &str,
+        partition: Option<i32>,
+        mark: u64,
+    ) -> Result<(), Failure> {
         let value = mark.to_string();
         let topic = TopicName::from(topic);
         let partition = partition.map(PartitionIndex);
@@ -103,29 +135,58 @@ impl Client {
     }
 
     /// `select` gets each event with its time in milliseconds.
-    pub(crate) fn select_events<T>(&self, select: impl Fn(u128, ClientEvent) -> Option<T>) -> Vec<T> {
-        self.events().into_iter().filter_map(|(at, event)| select(self.ms_of(at), event)).collect()
+    pub(crate) fn select_events<T>(
+        &self,
+        select: impl Fn(u128, ClientEvent) -> Option<T>,
+    ) -> Vec<T> {
+        self.events()
+            .into_iter()
+            .filter_map(|(at, event)| select(self.ms_of(at), event))
+            .collect()
     }
 
     /// Advances time until `count` outcomes are known. Panics after `timeout`.
-    pub(crate) async fn wait_for_outcomes(&self, count: usize, timeout: Duration) -> Vec<RecordOutcome> {
+    pub(crate) async fn wait_for_outcomes(
+        &self,
+        count: usize,
+        timeout: Duration,
+    ) -> Vec<RecordOutcome> {
         let deadline = self.cluster.clock.now() + timeout;
         while self.outcomes().len() < count {
-            assert!(self.cluster.clock.now() < deadline, "{} of {count} outcomes after {timeout:?}", self.outcomes().len());
+            assert!(
+                self.cluster.clock.now() < deadline,
+                "{} of {count} outcomes after {timeout:?}",
+                self.outcomes().len()
+            );
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         self.outcomes()
     }
 
-    /// An idle client that bootstrapped from broker `bootstrap` and is connected to all partition leaders of `orders`.
-    pub(crate) async fn warmed_up(cluster: &FakeCluster, bootstrap: i32, properties: &[(&str, &str)]) -> Self {
+    /// An idle client that bootstrapped from broker `bootstrap` and is connected to all partition
+    /// leaders of `orders`.
+    pub(crate) async fn warmed_up(
+        cluster: &FakeCluster,
+        bootstrap: i32,
+        properties: &[(&str, &str)],
+    ) -> Self {
         let mut client = Self::start_at(cluster, vec![FakeCluster::address(bootstrap)], properties);
         let partitions = cluster.state().topics["orders"].partitions.len();
         for partition in 0..partitions {
-            client.send(i32::try_from(partition).unwrap(), 900 + partition as u64).await.unwrap();
+            client
+                .send(i32::try_from(partition).unwrap(), 900 + partition as u64)
+                .await
+                .unwrap();
         }
-        let outcomes = client.wait_for_outcomes(partitions, Duration::from_secs(5)).await;
-        assert!(outcomes.iter().all(|reported| matches!(reported.outcome, Outcome::Ok { .. })), "{outcomes:?}");
+        let outcomes = client
+            .wait_for_outcomes(partitions, Duration::from_secs(5))
+            .await;
+        assert!(
+            outcomes
+                .iter()
+                .all(|reported| matches!(reported.outcome, Outcome::Ok { .. })),
+            "{outcomes:?}"
+        );
         tokio::time::sleep(Duration::from_millis(300)).await;
         client.recorder.events.lock().unwrap().clear();
         client.recorder.outcomes.lock().unwrap().clear();

@@ -18,7 +18,10 @@ async fn requests_for(senders: u64) -> usize {
         .collect();
     for send in sends {
         let failure = send.await.unwrap().unwrap_err();
-        assert_eq!(failure.text, "Topic missing not present in metadata after 30000 ms.");
+        assert_eq!(
+            failure.text,
+            "Topic missing not present in metadata after 30000 ms."
+        );
     }
     assert_eq!(client.elapsed_ms(), 30_000, "none waits for another");
     let mut in_flight = 0;
@@ -39,5 +42,8 @@ async fn a_hundred_senders_blocked_on_one_topic_share_metadata_requests() {
     let together = requests_for(100).await;
     // After the first, 100, 200, 400, 800 and then at most 1,000 ms of backoff.
     assert!((28..=44).contains(&alone), "{alone}");
-    assert!(together.abs_diff(alone) <= 5, "{together} with a hundred senders, {alone} with one");
+    assert!(
+        together.abs_diff(alone) <= 5,
+        "{together} with a hundred senders, {alone} with one"
+    );
 }

@@ -1,4 +1,5 @@
-//! What each API may do in a namespace. The match has no default, so an API that the codec gains does not compile without an entry.
+//! What each API may do in a namespace. The match has no default, so an API that the codec gains
+//! does not compile without an entry.
 
 use std::ops::RangeInclusive;
 
@@ -33,11 +34,14 @@ pub(super) enum Response {
 /// A response whose only error code is at its top level.
 macro_rules! failed {
     ($response:ident, $code:ident) => {
-        Access::Denied(|header, _| denial::encode(header, &$response::default().with_error_code(denial::$code)))
+        Access::Denied(|header, _| {
+            denial::encode(header, &$response::default().with_error_code(denial::$code))
+        })
     };
 }
 
-/// The versions for which the entry has been checked, and the access. `None`: the API is not offered, and a request closes its connection.
+/// The versions for which the entry has been checked, and the access. `None`: the API is not
+/// offered, and a request closes its connection.
 pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
     const PLAIN: Access = Access::Forwarded(Names::Nothing, Response::Unchanged);
     const OWN: Access = Access::Forwarded(Names::Own, Response::Unchanged);
@@ -87,12 +91,17 @@ pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
 
         ApiKey::DescribeAcls => (1..=3, failed!(DescribeAclsResponse, CLUSTER)),
         ApiKey::DescribeClientQuotas => (0..=1, failed!(DescribeClientQuotasResponse, CLUSTER)),
-        ApiKey::DescribeUserScramCredentials => (0..=0, failed!(DescribeUserScramCredentialsResponse, CLUSTER)),
+        ApiKey::DescribeUserScramCredentials => (
+            0..=0,
+            failed!(DescribeUserScramCredentialsResponse, CLUSTER),
+        ),
         ApiKey::DescribeLogDirs => (3..=4, failed!(DescribeLogDirsResponse, CLUSTER)),
         ApiKey::DescribeQuorum => (0..=2, failed!(DescribeQuorumResponse, CLUSTER)),
         ApiKey::ListConfigResources => (0..=1, failed!(ListConfigResourcesResponse, CLUSTER)),
         ApiKey::ListTransactions => (0..=2, failed!(ListTransactionsResponse, CLUSTER)),
-        ApiKey::ListPartitionReassignments => (0..=0, failed!(ListPartitionReassignmentsResponse, CLUSTER)),
+        ApiKey::ListPartitionReassignments => {
+            (0..=0, failed!(ListPartitionReassignmentsResponse, CLUSTER))
+        }
         ApiKey::ElectLeaders => (1..=2, failed!(ElectLeadersResponse, CLUSTER)),
         ApiKey::UpdateFeatures => (0..=2, failed!(UpdateFeaturesResponse, CLUSTER)),
         ApiKey::UnregisterBroker => (0..=0, failed!(UnregisterBrokerResponse, CLUSTER)),
@@ -108,14 +117,20 @@ pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
         ApiKey::CreateAcls => (1..=3, Access::Denied(denial::create_acls)),
         ApiKey::DeleteAcls => (1..=3, Access::Denied(denial::delete_acls)),
         ApiKey::AlterClientQuotas => (0..=1, Access::Denied(denial::alter_client_quotas)),
-        ApiKey::AlterUserScramCredentials => (0..=0, Access::Denied(denial::alter_user_scram_credentials)),
-        ApiKey::AlterPartitionReassignments => (0..=1, Access::Denied(denial::alter_partition_reassignments)),
+        ApiKey::AlterUserScramCredentials => {
+            (0..=0, Access::Denied(denial::alter_user_scram_credentials))
+        }
+        ApiKey::AlterPartitionReassignments => {
+            (0..=1, Access::Denied(denial::alter_partition_reassignments))
+        }
         ApiKey::AlterReplicaLogDirs => (1..=2, Access::Denied(denial::alter_replica_log_dirs)),
         ApiKey::WriteTxnMarkers => (1..=1, Access::Denied(denial::write_txn_markers)),
         ApiKey::DescribeProducers => (0..=0, Access::Denied(denial::describe_producers)),
         ApiKey::DescribeTransactions => (0..=0, Access::Denied(denial::describe_transactions)),
         ApiKey::ShareGroupDescribe => (1..=1, Access::Denied(denial::share_group_describe)),
-        ApiKey::DescribeShareGroupOffsets => (0..=0, Access::Denied(denial::describe_share_group_offsets)),
+        ApiKey::DescribeShareGroupOffsets => {
+            (0..=0, Access::Denied(denial::describe_share_group_offsets))
+        }
 
         // Only brokers and controllers send these.
         ApiKey::Vote

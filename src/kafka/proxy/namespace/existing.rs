@@ -27,7 +27,8 @@ impl TopicUse {
             | ApiKey::ShareGroupHeartbeat
             | ApiKey::ShareFetch
             | ApiKey::ShareAcknowledge => Self::Read,
-            // Frameworks create their topics at every start, and expect TOPIC_ALREADY_EXISTS. The run has checked that the topic exists.
+            // Frameworks create their topics at every start, and expect TOPIC_ALREADY_EXISTS. The
+            // run has checked that the topic exists.
             ApiKey::CreateTopics => Self::Read,
             ApiKey::Produce | ApiKey::AddPartitionsToTxn => Self::Write,
             _ => Self::Change,

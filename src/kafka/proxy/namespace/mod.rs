@@ -1,12 +1,16 @@
-//! Transparently gives an application its own topics, groups and transactional IDs, and denies it everything else.
+//! Transparently gives an application its own topics, groups and transactional IDs, and denies it
+//! everything else.
 //!
-//! The existing topics that the user has named keep their names. The application can read them, and write to them if that is allowed.
+//! The existing topics that the user has named keep their names. The application can read them, and
+//! write to them if that is allowed.
 //!
-//! Requests get a prefix before anything else reads them, and responses lose it last, so the rest of the crate sees the brokers' names.
-//! The subscriptions and assignments inside JoinGroup and SyncGroup stay as they are.
+//! Requests get a prefix before anything else reads them, and responses lose it last, so the rest
+//! of the crate sees the brokers' names. The subscriptions and assignments inside JoinGroup and
+//! SyncGroup stay as they are.
 //!
-//! One request can name both allowed and denied resources. A denied one is replaced with a placeholder: a topic that cannot exist. The
-//! broker rejects that, and its error becomes an authorization error for the original resource.
+//! One request can name both allowed and denied resources. A denied one is replaced with a
+//! placeholder: a topic that cannot exist. The broker rejects that, and its error becomes an
+//! authorization error for the original resource.
 
 mod apis;
 mod denial;
@@ -33,8 +37,13 @@ use crate::kafka::wire::validate::{FieldKind, Span, is_flexible, request_spans, 
 use crate::ordering::Tree;
 
 /// Kafka's own topics. An application may begin the names of its topics with `__` too.
-const INTERNAL: [&str; 5] =
-    ["__cluster_metadata", "__consumer_offsets", "__remote_log_metadata", "__share_group_state", "__transaction_state"];
+const INTERNAL: [&str; 5] = [
+    "__cluster_metadata",
+    "__consumer_offsets",
+    "__remote_log_metadata",
+    "__share_group_state",
+    "__transaction_state",
+];
 
 /// Types of configuration resources.
 const TOPIC: u8 = 2;
@@ -62,7 +71,10 @@ pub(crate) struct NamespaceSpec {
 
 impl NamespaceSpec {
     pub(crate) fn with_prefix(prefix: &str) -> Self {
-        Self { prefix: prefix.to_owned(), ..Self::default() }
+        Self {
+            prefix: prefix.to_owned(),
+            ..Self::default()
+        }
     }
 
     /// A topic's name on the brokers.
@@ -80,7 +92,9 @@ impl NamespaceSpec {
 
     /// Kafka's own topics stay out of reach, even if the user names them.
     fn existing_topic(&self, name: &[u8]) -> Option<&TopicName> {
-        self.existing_topics.get(str::from_utf8(name).ok()?).filter(|topic| !INTERNAL.contains(&topic.as_str()))
+        self.existing_topics
+            .get(str::from_utf8(name).ok()?)
+            .filter(|topic| !INTERNAL.contains(&topic.as_str()))
     }
 
     /// Whether the program may know of the topic with this name on the brokers.
@@ -108,7 +122,8 @@ pub(super) struct Namespace {
     topic_ids: FxHashMap<Vec<u8>, Vec<u8>>,
 }
 
-/// The denied resources of one request. Maps each placeholder to the field that it replaces, and to the error code for it.
+/// The denied resources of one request. Maps each placeholder to the field that it replaces, and to
+/// the error code for it.
 #[derive(Debug, Default)]
 pub(super) struct Placeholders(BTreeMap<Vec<u8>, (Vec<u8>, i16)>);
 
@@ -134,7 +149,11 @@ enum Decision {
 
 impl Namespace {
     pub(super) fn new(spec: NamespaceSpec, owner: Arc<dyn ProxyOwner>) -> Self {
-        Self { spec, owner, topic_ids: FxHashMap::default() }
+        Self {
+            spec,
+            owner,
+            topic_ids: FxHashMap::default(),
+        }
     }
 
     /// Returns `None` if the API is not offered.
@@ -146,68 +165,113 @@ impl Namespace {
         let Header { api, version, .. } = *header;
         let entry = apis::entry(api).filter(|(versions, _)| versions.contains(&version));
         let Some((key, (_, access))) = ApiKey::try_from(api).ok().zip(entry) else {
-            self.owner.denied(&Denial::OutsideNamespace(format!("version {version} of {}", api_name(api))));
+            self.owner.denied(&Denial::OutsideNamespace(format!(
+                "version {version} of {}",
+                api_name(api)
+            )));
             return Err("the proxy does not offer it in a namespace".to_owned());
         };
         match access {
             Access::Denied(respond) => {
-                self.owner.denied(&Denial::OutsideNamespace(api_name(api).to_string()));
+                self.owner
+                    .denied(&Denial::OutsideNamespace(api_name(api).to_string()));
                 let body = FieldReader::new(header.rest.clone(), is_flexible(key, version));
-                body.and_then(|mut body| respond(header, &mut body)).map(Admission::Respond).ok_or_else(|| "it is truncated".to_owned())
+                body.and_then(|mut body| respond(header, &mut body))
+                    .map(Admission::Respond)
+                    .ok_or_else(|| "it is truncated".to_owned())
             }
-            Access::Forwarded(Names::Nothing, _) => Ok(Admission::Forward(frame, Placeholders::default())),
+            Access::Forwarded(Names::Nothing, _) => {
+                Ok(Admission::Forward(frame, Placeholders::default()))
+            }
             Access::Forwarded(Names::Own, _) => {
                 let (frame, placeholders) = self.confined(&frame, key, version)?;
                 match denial::of_whole_request(key, header).filter(|_| !placeholders.is_empty()) {
                     Some(response) => Ok(Admission::Respond(response)),
-                    None if key == ApiKey::DescribeTopicPartitions => {
-                        Ok(Admission::Forward(self.with_first_cursor(frame, version)?, placeholders))
-                    }
+                    None if key == ApiKey::DescribeTopicPartitions => Ok(Admission::Forward(
+                        self.with_first_cursor(frame, version)?,
+                        placeholders,
+                    )),
                     None => Ok(Admission::Forward(frame, placeholders)),
                 }
             }
         }
     }
 
-    fn confined(&self, frame: &Bytes, api: ApiKey, version: i16) -> Result<(Bytes, Placeholders), String> {
+    fn confined(
+        &self,
+        frame: &Bytes,
+        api: ApiKey,
+        version: i16,
+    ) -> Result<(Bytes, Placeholders), String> {
         let body = &frame[4..];
         let mut placeholders = Placeholders::default();
-        let frame = replaced(frame, &request_spans(body, api, version)?, |span| match self.decide(api, span, body) {
-            Decision::Keep => Ok(None),
-            Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
-            Decision::Deny(denial, code) => {
-                self.owner.denied(&denial);
-                let prefix = &self.spec.prefix;
-                let number = placeholders.0.len() as u64;
-                // The parenthesis makes a name invalid. If it is not closed, that also holds for a regular expression.
-                let placeholder = match (span.kind, denial) {
-                    (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
-                    (_, Denial::Write(topic) | Denial::Change(_, topic)) => format!("{prefix}{topic}(denied)").into_bytes(),
-                    (_, Denial::OutsideNamespace(_)) => format!("{prefix}(denied-{number}").into_bytes(),
-                };
-                let field = encoded(span, TOPIC, &placeholder);
-                placeholders.0.insert(placeholder, (body[span.field.clone()].to_vec(), code));
-                field.map(Some)
-            }
-        })?;
+        let frame = replaced(
+            frame,
+            &request_spans(body, api, version)?,
+            |span| match self.decide(api, span, body) {
+                Decision::Keep => Ok(None),
+                Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
+                Decision::Deny(denial, code) => {
+                    self.owner.denied(&denial);
+                    let prefix = &self.spec.prefix;
+                    let number = placeholders.0.len() as u64;
+                    // The parenthesis makes a name invalid. If it is not closed, that also holds
+                    // for a regular expression.
+                    let placeholder = match (span.kind, denial) {
+                        (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
+                        (_, Denial::Write(topic) | Denial::Change(_, topic)) => {
+                            format!("{prefix}{topic}(denied)").into_bytes()
+                        }
+                        (_, Denial::OutsideNamespace(_)) => {
+                            format!("{prefix}(denied-{number}").into_bytes()
+                        }
+                    };
+                    let field = encoded(span, TOPIC, &placeholder);
+                    placeholders
+                        .0
+                        .insert(placeholder, (body[span.field.clone()].to_vec(), code));
+                    field.map(Some)
+                }
+            },
+        )?;
         Ok((frame, placeholders))
     }
 
     fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
         let prefix = &self.spec.prefix;
         let value = &body[span.value.clone()];
-        let own = || if self.spec.is_qualified(value) { Decision::Keep } else { Decision::Rename([prefix.as_bytes(), value].concat()) };
+        let own = || {
+            if self.spec.is_qualified(value) {
+                Decision::Keep
+            } else {
+                Decision::Rename([prefix.as_bytes(), value].concat())
+            }
+        };
         let deny = |resource: &str, code| Decision::Deny(outside(api, resource), code);
-        let is_removed_later = || self.owner.will_remove_group_config(&format!("{prefix}{}", String::from_utf8_lossy(value)));
+        let is_removed_later = || {
+            self.owner
+                .will_remove_group_config(&format!("{prefix}{}", String::from_utf8_lossy(value)))
+        };
         match (span.kind, body[span.field.start]) {
-            (FieldKind::Name | FieldKind::TransactionalId | FieldKind::Pattern, _) if value.is_empty() => Decision::Keep,
+            (FieldKind::Name | FieldKind::TransactionalId | FieldKind::Pattern, _)
+                if value.is_empty() =>
+            {
+                Decision::Keep
+            }
             (FieldKind::Name, _) | (FieldKind::Resource | FieldKind::ChangedResource, TOPIC) => {
-                match INTERNAL.iter().find(|internal| internal.as_bytes() == value) {
-                    Some(internal) => deny(&format!("the internal topic {internal}"), denial::TOPIC),
+                match INTERNAL
+                    .iter()
+                    .find(|internal| internal.as_bytes() == value)
+                {
+                    Some(internal) => {
+                        deny(&format!("the internal topic {internal}"), denial::TOPIC)
+                    }
                     None => self.decide_if_existing(api, value).unwrap_or_else(own),
                 }
             }
-            (FieldKind::Group | FieldKind::TransactionalId, _) | (FieldKind::Resource, GROUP) => own(),
+            (FieldKind::Group | FieldKind::TransactionalId, _) | (FieldKind::Resource, GROUP) => {
+                own()
+            }
             (FieldKind::TopicId, _) if value == [0; 16] => Decision::Keep,
             (FieldKind::TopicId, _) => match self.topic_ids.get(value) {
                 Some(name) => self.decide_if_existing(api, name).unwrap_or(Decision::Keep),
@@ -215,12 +279,17 @@ impl Namespace {
             },
             (FieldKind::Pattern, _) => match pattern::confined(&self.spec, value) {
                 Some(pattern) => Decision::Rename(pattern.into_bytes()),
-                None => deny("a regular expression that the proxy cannot parse", denial::TOPIC),
+                None => deny(
+                    "a regular expression that the proxy cannot parse",
+                    denial::TOPIC,
+                ),
             },
             // Kafka Streams and Connect read the brokers' defaults.
             (FieldKind::Resource, BROKER) => Decision::Keep,
             (FieldKind::ChangedResource, GROUP) if is_removed_later() => own(),
-            (FieldKind::ChangedResource, GROUP) => deny("a group that the journal cannot record", denial::GROUP),
+            (FieldKind::ChangedResource, GROUP) => {
+                deny("a group that the journal cannot record", denial::GROUP)
+            }
             _ => deny("the cluster's configuration", denial::CLUSTER),
         }
     }
@@ -232,35 +301,65 @@ impl Namespace {
             TopicUse::Read => Decision::Keep,
             TopicUse::Write if self.spec.allows_writes => Decision::Keep,
             TopicUse::Write => Decision::Deny(Denial::Write(topic.clone()), denial::TOPIC),
-            TopicUse::Change => Decision::Deny(Denial::Change(api as i16, topic.clone()), denial::TOPIC),
+            TopicUse::Change => {
+                Decision::Deny(Denial::Change(api as i16, topic.clone()), denial::TOPIC)
+            }
         })
     }
 
-    /// The broker's response without what others own, and with authorization errors for the placeholders. From now on, the
-    /// client may use the topic IDs in it, even if a fault then adds an error.
-    pub(super) fn filter(&mut self, mut frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
-        let Some((api, treatment)) = treatment(call) else { return Ok(frame) };
+    /// The broker's response without what others own, and with authorization errors for the
+    /// placeholders. From now on, the client may use the topic IDs in it, even if a fault then adds
+    /// an error.
+    pub(super) fn filter(
+        &mut self,
+        mut frame: Bytes,
+        call: &Call,
+        placeholders: &Placeholders,
+    ) -> Result<Bytes, String> {
+        let Some((api, treatment)) = treatment(call) else {
+            return Ok(frame);
+        };
         if treatment == Response::Filtered {
             frame = self.without_foreign(&frame, api, call)?;
         }
         let body = &frame[4..];
         let spans = response_spans(body, api, call.version)?;
         self.learn_topic_ids(&spans, body);
-        let denial = |span: &Span| Some((span.parent.start, (span.parent.end, placeholders.0.get(&body[span.value.clone()])?.1)));
+        let denial = |span: &Span| {
+            Some((
+                span.parent.start,
+                (
+                    span.parent.end,
+                    placeholders.0.get(&body[span.value.clone()])?.1,
+                ),
+            ))
+        };
         let denials = BTreeMap::of(spans.iter().filter_map(denial));
         replaced(&frame, &spans, |span| {
-            let denial = denials.range(..=span.field.start).next_back().filter(|(_, (end, _))| span.field.start < *end);
+            let denial = denials
+                .range(..=span.field.start)
+                .next_back()
+                .filter(|(_, (end, _))| span.field.start < *end);
             match (span.kind, denial) {
                 (FieldKind::Code, Some((_, (_, code)))) => Ok(Some(code.to_be_bytes().to_vec())),
-                (FieldKind::Message, Some(_)) => encoded(span, TOPIC, DENIED_MESSAGE.as_bytes()).map(Some),
+                (FieldKind::Message, Some(_)) => {
+                    encoded(span, TOPIC, DENIED_MESSAGE.as_bytes()).map(Some)
+                }
                 _ => Ok(None),
             }
         })
     }
 
     /// A filtered response with the client's names.
-    pub(super) fn response(&self, frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
-        let Some((api, _)) = treatment(call) else { return Ok(frame) };
+    pub(super) fn response(
+        &self,
+        frame: Bytes,
+        call: &Call,
+        placeholders: &Placeholders,
+    ) -> Result<Bytes, String> {
+        let Some((api, _)) = treatment(call) else {
+            return Ok(frame);
+        };
         let body = &frame[4..];
         let spans = response_spans(body, api, call.version)?;
         replaced(&frame, &spans, |span| {
@@ -269,7 +368,9 @@ impl Namespace {
                 return Ok(Some(original.clone()));
             }
             match (span.kind, value.strip_prefix(self.spec.prefix.as_bytes())) {
-                (FieldKind::Name | FieldKind::Resource, Some(name)) if !self.spec.is_known_to_clients => {
+                (FieldKind::Name | FieldKind::Resource, Some(name))
+                    if !self.spec.is_known_to_clients =>
+                {
                     encoded(span, body[span.field.start], name).map(Some)
                 }
                 _ => Ok(None),
@@ -277,7 +378,8 @@ impl Namespace {
         })
     }
 
-    /// A topic with an error proves nothing, because a broker then repeats whichever name and ID the request had.
+    /// A topic with an error proves nothing, because a broker then repeats whichever name and ID
+    /// the request had.
     fn learn_topic_ids(&mut self, spans: &[Span], body: &[u8]) {
         for fields in spans.chunk_by(|one, next| one.parent == next.parent) {
             let mut name = None;
@@ -308,17 +410,24 @@ fn outside(api: ApiKey, resource: &str) -> Denial {
 
 /// `None` if the response stays as it is.
 fn treatment(call: &Call) -> Option<(ApiKey, Response)> {
-    let (_, Access::Forwarded(_, response)) = apis::entry(call.api)? else { return None };
+    let (_, Access::Forwarded(_, response)) = apis::entry(call.api)? else {
+        return None;
+    };
     Some((ApiKey::try_from(call.api).ok()?, response)).filter(|_| response != Response::Unchanged)
 }
 
 /// A field of the span's kind with another value. Only a configuration resource has a type.
 fn encoded(span: &Span, resource_type: u8, value: &[u8]) -> Result<Vec<u8>, String> {
-    let mut field = Vec::from_iter(matches!(span.kind, FieldKind::Resource | FieldKind::ChangedResource).then_some(resource_type));
+    let mut field = Vec::from_iter(
+        matches!(span.kind, FieldKind::Resource | FieldKind::ChangedResource)
+            .then_some(resource_type),
+    );
     let length = i16::try_from(value.len()).map_err(|_| "a name is too long")?;
     match span.kind {
         FieldKind::TopicId => {}
-        _ if span.is_compact => crate::varint::encode(value.len() as u64 + 1, |byte| field.push(byte)),
+        _ if span.is_compact => {
+            crate::varint::encode(value.len() as u64 + 1, |byte| field.push(byte))
+        }
         _ => field.put_i16(length),
     }
     field.put_slice(value);
@@ -326,7 +435,11 @@ fn encoded(span: &Span, resource_type: u8, value: &[u8]) -> Result<Vec<u8>, Stri
 }
 
 /// The frame with the fields that `replacement` returns. It is copied only if there is one.
-fn replaced(frame: &Bytes, spans: &[Span], mut replacement: impl FnMut(&Span) -> Result<Option<Vec<u8>>, String>) -> Result<Bytes, String> {
+fn replaced(
+    frame: &Bytes,
+    spans: &[Span],
+    mut replacement: impl FnMut(&Span) -> Result<Option<Vec<u8>>, String>,
+) -> Result<Bytes, String> {
     let body = &frame[4..];
     let mut changed = vec![0; 4];
     let mut copied = 0;

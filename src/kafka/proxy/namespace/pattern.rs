@@ -5,10 +5,15 @@ use regex_syntax::ast::{self, AssertionKind, Ast};
 
 use super::NamespaceSpec;
 
-/// `None` if the pattern cannot be parsed. One such as `a)|(.*` would leave the group that follows the prefix.
+/// `None` if the pattern cannot be parsed. One such as `a)|(.*` would leave the group that follows
+/// the prefix.
 pub(super) fn confined(namespace: &NamespaceSpec, pattern: &[u8]) -> Option<String> {
     let mut text = without_quotes(str::from_utf8(pattern).ok()?);
-    let tree = ast::parse::ParserBuilder::new().octal(true).build().parse(&text).ok()?;
+    let tree = ast::parse::ParserBuilder::new()
+        .octal(true)
+        .build()
+        .parse(&text)
+        .ok()?;
     // Anchors match nothing after the prefix, and a broker matches whole names anyway.
     let Ok(anchors) = ast::visit(&tree, StartAnchors(Vec::new()));
     for span in anchors.iter().rev() {
@@ -16,8 +21,15 @@ pub(super) fn confined(namespace: &NamespaceSpec, pattern: &[u8]) -> Option<Stri
     }
     let mut confined = format!("{}(?:{text})", namespace.prefix);
     if !namespace.existing_topics.is_empty() {
-        let whole_name = RegexBuilder::new(&format!("^(?:{text})$")).octal(true).build().ok()?;
-        for topic in namespace.existing_topics.iter().filter(|topic| whole_name.is_match(topic.as_str())) {
+        let whole_name = RegexBuilder::new(&format!("^(?:{text})$"))
+            .octal(true)
+            .build()
+            .ok()?;
+        for topic in namespace
+            .existing_topics
+            .iter()
+            .filter(|topic| whole_name.is_match(topic.as_str()))
+        {
             confined.push('|');
             regex_syntax::escape_into(topic.as_str(), &mut confined);
         }
@@ -53,7 +65,10 @@ impl ast::Visitor for StartAnchors {
 
     fn visit_pre(&mut self, node: &Ast) -> Result<(), Self::Err> {
         if let Ast::Assertion(assertion) = node
-            && matches!(assertion.kind, AssertionKind::StartLine | AssertionKind::StartText)
+            && matches!(
+                assertion.kind,
+                AssertionKind::StartLine | AssertionKind::StartText
+            )
         {
             self.0.push(assertion.span);
         }

@@ -1,4 +1,5 @@
-//! A proxied connection without sockets. The codec crate encodes what goes in and decodes what comes out.
+//! A proxied connection without sockets. The codec crate encodes what goes in and decodes what
+//! comes out.
 
 mod coordination;
 mod existing_topics;
@@ -41,13 +42,18 @@ fn decoded<R: Request>(frame: &Bytes, version: i16) -> R::Response {
 }
 
 fn contains(frame: &[u8], text: &str) -> bool {
-    frame.windows(text.len()).any(|window| window == text.as_bytes())
+    frame
+        .windows(text.len())
+        .any(|window| window == text.as_bytes())
 }
 
 #[track_caller]
 fn assert_violation<T: Debug>(result: Result<T, CloseReason>, text: &str) {
     let close = result.unwrap_err();
-    assert!(matches!(&close, CloseReason::Violation(why) if why.contains(text)), "{close:?} lacks {text:?}");
+    assert!(
+        matches!(&close, CloseReason::Violation(why) if why.contains(text)),
+        "{close:?} lacks {text:?}"
+    );
 }
 
 struct Connection {
@@ -83,19 +89,31 @@ impl Connection {
         }
     }
 
-    /// A connection whose client has received the sample metadata. The fault hits every later request.
+    /// A connection whose client has received the sample metadata. The fault hits every later
+    /// request.
     fn with(fault: impl Into<Option<Fault>>) -> Self {
         let mut first = Self::new();
         first.sample::<kafka_protocol::messages::MetadataRequest>(12);
         let mut rules = Rules::default();
         rules.replace_step_rule(fault.into().map(Rule::always));
-        Self { view: first.view, rules, ..Self::new() }
+        Self {
+            view: first.view,
+            rules,
+            ..Self::new()
+        }
     }
 
     fn in_context<T>(&mut self, work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> T) -> T {
         let mut listener = |broker: BrokerId, advertised: HostPort| {
-            assert_eq!((&*advertised.host, i32::from(advertised.port)), (HOST, PORT + broker.0));
-            if self.can_listen { Ok(u16::try_from(LISTENER + broker.0).unwrap()) } else { Err(std::io::Error::other("no ports")) }
+            assert_eq!(
+                (&*advertised.host, i32::from(advertised.port)),
+                (HOST, PORT + broker.0)
+            );
+            if self.can_listen {
+                Ok(u16::try_from(LISTENER + broker.0).unwrap())
+            } else {
+                Err(std::io::Error::other("no ports"))
+            }
         };
         let mut observe = |event: ProxyEvent<'_>| match event {
             ProxyEvent::Request(call) => self.calls.push(call.clone()),
@@ -112,7 +130,16 @@ impl Connection {
         let phase = self.phase;
         work(
             &mut self.tap,
-            &mut TapContext { now, broker, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe },
+            &mut TapContext {
+                now,
+                broker,
+                view,
+                rules,
+                phase: &|| phase,
+                rng,
+                listener: &mut listener,
+                observe: &mut observe,
+            },
         )
     }
 
@@ -124,7 +151,8 @@ impl Connection {
 
     /// The broker's frame must be taken if there is one.
     fn receive(&mut self, mut arrived: Option<Bytes>) -> Result<Option<Bytes>, CloseReason> {
-        let received = self.in_context(|tap, context| tap.next_response(|| arrived.take(), context));
+        let received =
+            self.in_context(|tap, context| tap.next_response(|| arrived.take(), context));
         assert_eq!(arrived, None);
         received
     }
@@ -132,15 +160,22 @@ impl Connection {
     /// The frame that the client gets. The broker responds only to a request that reaches it.
     fn exchange<R: Request>(&mut self, version: i16, request: &R, response: &R::Response) -> Bytes {
         let sent = self.send(&request_frame(7, version, request)).unwrap();
-        self.receive(sent.map(|_| response_frame(7, version, response))).unwrap().unwrap()
+        self.receive(sent.map(|_| response_frame(7, version, response)))
+            .unwrap()
+            .unwrap()
     }
 
     fn sample<R: Sample>(&mut self, version: i16) -> R::Response {
-        decoded::<R>(&self.exchange(version, &R::request(version), &R::response(version)), version)
+        decoded::<R>(
+            &self.exchange(version, &R::request(version), &R::response(version)),
+            version,
+        )
     }
 
     fn partitions(&self) -> &[PartitionReply] {
-        let Content::Partitions(partitions) = &self.replies.last().unwrap().content else { panic!("{:?}", self.replies) };
+        let Content::Partitions(partitions) = &self.replies.last().unwrap().content else {
+            panic!("{:?}", self.replies)
+        };
         partitions
     }
 }

@@ -1,4 +1,5 @@
-//! Requests and responses in every version: brokers 1 and 2, and one topic whose partition 0 is led by broker 1.
+//! Requests and responses in every version: brokers 1 and 2, and one topic whose partition 0 is led
+//! by broker 1.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -29,22 +30,44 @@ pub(super) use message;
 
 macro_rules! endpoint {
     ($type:ty, $field:ident, $node:expr) => {
-        message!($type { $field: BrokerId($node), host: HOST.into(), port: PORT + $node })
+        message!($type {
+            $field: BrokerId($node),
+            host: HOST.into(),
+            port: PORT + $node
+        })
     };
 }
 
 /// A request with correlation ID 7 and a header that is not flexible.
 pub(super) fn raw_request(api: i16, version: i16, body: &[u8]) -> Bytes {
-    with_length(&[&api.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 7, 0, 3], b"app", body].concat())
+    with_length(
+        &[
+            &api.to_be_bytes()[..],
+            &version.to_be_bytes(),
+            &[0, 0, 0, 7, 0, 3],
+            b"app",
+            body,
+        ]
+        .concat(),
+    )
 }
 
 pub(super) fn request_frame<R: Request>(id: i32, version: i16, request: &R) -> Bytes {
-    encode_request(id, &"app".into(), version, request).unwrap().freeze()
+    encode_request(id, &"app".into(), version, request)
+        .unwrap()
+        .freeze()
 }
 
-pub(super) fn response_frame<R: Encodable + HeaderVersion>(id: i32, version: i16, response: &R) -> Bytes {
+pub(super) fn response_frame<R: Encodable + HeaderVersion>(
+    id: i32,
+    version: i16,
+    response: &R,
+) -> Bytes {
     let mut body = BytesMut::new();
-    ResponseHeader::default().with_correlation_id(id).encode(&mut body, R::header_version(version)).unwrap();
+    ResponseHeader::default()
+        .with_correlation_id(id)
+        .encode(&mut body, R::header_version(version))
+        .unwrap();
     response.encode(&mut body, version).unwrap();
     with_length(&body)
 }
@@ -97,27 +120,61 @@ impl Sample for EndTxnRequest {}
 
 impl Sample for ApiVersionsRequest {
     fn request(version: i16) -> Self {
-        only(version >= 3, message!(Self { client_software_name: "sarama".into(), client_software_version: "1.2".into() }))
+        only(
+            version >= 3,
+            message!(Self {
+                client_software_name: "sarama".into(),
+                client_software_version: "1.2".into()
+            }),
+        )
     }
 
     fn response(_: i16) -> ApiVersionsResponse {
-        let api = |(key, min, max)| message!(api_versions_response::ApiVersion { api_key: key, min_version: min, max_version: max });
-        message!(ApiVersionsResponse { api_keys: [(0, 0, 99), (1, 4, 12), (3, 98, 99), (11, 0, 99), (999, 0, 99)].map(api).into() })
+        let api = |(key, min, max)| {
+            message!(api_versions_response::ApiVersion {
+                api_key: key,
+                min_version: min,
+                max_version: max
+            })
+        };
+        message!(ApiVersionsResponse {
+            api_keys: [
+                (0, 0, 99),
+                (1, 4, 12),
+                (3, 98, 99),
+                (11, 0, 99),
+                (999, 0, 99)
+            ]
+            .map(api)
+            .into()
+        })
     }
 }
 
 impl Sample for MetadataRequest {
     fn request(_: i16) -> Self {
-        message!(Self { topics: Some(vec![message!(metadata_request::MetadataRequestTopic { name: Some(name()) })]) })
+        message!(Self {
+            topics: Some(vec![message!(metadata_request::MetadataRequestTopic {
+                name: Some(name())
+            })])
+        })
     }
 
     fn response(version: i16) -> MetadataResponse {
         use metadata_response::*;
-        let partitions =
-            vec![message!(MetadataResponsePartition { leader_id: BrokerId(1), leader_epoch: if version >= 7 { EPOCH } else { -1 } })];
-        let topic = message!(MetadataResponseTopic { name: Some(name()), topic_id: only(version >= 10, TOPIC_ID), partitions: partitions });
+        let partitions = vec![message!(MetadataResponsePartition {
+            leader_id: BrokerId(1),
+            leader_epoch: if version >= 7 { EPOCH } else { -1 }
+        })];
+        let topic = message!(MetadataResponseTopic {
+            name: Some(name()),
+            topic_id: only(version >= 10, TOPIC_ID),
+            partitions: partitions
+        });
         message!(MetadataResponse {
-            brokers: [1, 2].map(|node| endpoint!(MetadataResponseBroker, node_id, node)).into(),
+            brokers: [1, 2]
+                .map(|node| endpoint!(MetadataResponseBroker, node_id, node))
+                .into(),
             topics: vec![topic]
         })
     }
@@ -126,23 +183,40 @@ impl Sample for MetadataRequest {
 impl Sample for ProduceRequest {
     fn request(version: i16) -> Self {
         use produce_request::*;
-        let data = vec![message!(PartitionProduceData { records: Some(batch()) })];
-        let topic =
-            message!(TopicProduceData { name: only(version < 13, name()), topic_id: only(version >= 13, TOPIC_ID), partition_data: data });
-        message!(Self { acks: -1, topic_data: vec![topic] })
+        let data = vec![message!(PartitionProduceData {
+            records: Some(batch())
+        })];
+        let topic = message!(TopicProduceData {
+            name: only(version < 13, name()),
+            topic_id: only(version >= 13, TOPIC_ID),
+            partition_data: data
+        });
+        message!(Self {
+            acks: -1,
+            topic_data: vec![topic]
+        })
     }
 
     fn response(version: i16) -> ProduceResponse {
         use produce_response::*;
-        let topic = message!(TopicProduceResponse { name: only(version < 13, name()), topic_id: only(version >= 13, TOPIC_ID) });
+        let topic = message!(TopicProduceResponse {
+            name: only(version < 13, name()),
+            topic_id: only(version >= 13, TOPIC_ID)
+        });
         let partitions = vec![message!(PartitionProduceResponse { base_offset: 42 })];
-        message!(ProduceResponse { responses: vec![topic.with_partition_responses(partitions)] })
+        message!(ProduceResponse {
+            responses: vec![topic.with_partition_responses(partitions)]
+        })
     }
 }
 
 /// Broker 2 has become the leader.
 pub(super) fn produce_hint(version: i16) -> ProduceResponse {
-    let mut response = ProduceRequest::response(version).with_node_endpoints(vec![endpoint!(produce_response::NodeEndpoint, node_id, 2)]);
+    let mut response = ProduceRequest::response(version).with_node_endpoints(vec![endpoint!(
+        produce_response::NodeEndpoint,
+        node_id,
+        2
+    )]);
     let one = &mut response.responses[0].partition_responses[0];
     one.error_code = 6;
     one.current_leader.leader_id.0 = 2;
@@ -155,9 +229,16 @@ impl Sample for FetchRequest {
         use fetch_request::*;
         let topic = only(version < 13, name());
         let id = only(version >= 13, TOPIC_ID);
-        let forgotten = vec![message!(ForgottenTopic { topic: topic.clone(), topic_id: id, partitions: vec![1] })];
-        let topics =
-            vec![message!(FetchTopic { topic: topic, topic_id: id, partitions: vec![message!(FetchPartition { fetch_offset: 2 })] })];
+        let forgotten = vec![message!(ForgottenTopic {
+            topic: topic.clone(),
+            topic_id: id,
+            partitions: vec![1]
+        })];
+        let topics = vec![message!(FetchTopic {
+            topic: topic,
+            topic_id: id,
+            partitions: vec![message!(FetchPartition { fetch_offset: 2 })]
+        })];
         let session_epoch = if version >= 7 { 1 } else { -1 };
         message!(Self {
             max_wait_ms: 500,
@@ -171,15 +252,26 @@ impl Sample for FetchRequest {
     fn response(version: i16) -> FetchResponse {
         use fetch_response::*;
         let log = [&batch()[..], &batch()[..70]].concat();
-        let topic = message!(FetchableTopicResponse { topic: only(version < 13, name()), topic_id: only(version >= 13, TOPIC_ID) });
-        let partitions = vec![message!(PartitionData { high_watermark: 9, records: Some(log.into()) })];
-        message!(FetchResponse { responses: vec![topic.with_partitions(partitions)] })
+        let topic = message!(FetchableTopicResponse {
+            topic: only(version < 13, name()),
+            topic_id: only(version >= 13, TOPIC_ID)
+        });
+        let partitions = vec![message!(PartitionData {
+            high_watermark: 9,
+            records: Some(log.into())
+        })];
+        message!(FetchResponse {
+            responses: vec![topic.with_partitions(partitions)]
+        })
     }
 }
 
 /// Broker 2 has become the leader. Its address is included from version 16.
 pub(super) fn fetch_hint(version: i16) -> FetchResponse {
-    let endpoints = only(version >= 16, vec![endpoint!(fetch_response::NodeEndpoint, node_id, 2)]);
+    let endpoints = only(
+        version >= 16,
+        vec![endpoint!(fetch_response::NodeEndpoint, node_id, 2)],
+    );
     let mut response = FetchRequest::response(version).with_node_endpoints(endpoints);
     let one = &mut response.responses[0].partitions[0];
     one.error_code = 6;
@@ -194,39 +286,72 @@ impl Sample for FindCoordinatorRequest {
         if version < 4 {
             return endpoint!(FindCoordinatorResponse, node_id, 2);
         }
-        message!(FindCoordinatorResponse { coordinators: vec![endpoint!(find_coordinator_response::Coordinator, node_id, 2)] })
+        message!(FindCoordinatorResponse {
+            coordinators: vec![endpoint!(
+                find_coordinator_response::Coordinator,
+                node_id,
+                2
+            )]
+        })
     }
 }
 
 impl Sample for DescribeClusterRequest {
     fn response(_: i16) -> DescribeClusterResponse {
-        message!(DescribeClusterResponse { brokers: vec![endpoint!(describe_cluster_response::DescribeClusterBroker, broker_id, 2)] })
+        message!(DescribeClusterResponse {
+            brokers: vec![endpoint!(
+                describe_cluster_response::DescribeClusterBroker,
+                broker_id,
+                2
+            )]
+        })
     }
 }
 
 impl Sample for ShareFetchRequest {
     fn response(_: i16) -> ShareFetchResponse {
-        message!(ShareFetchResponse { node_endpoints: vec![endpoint!(share_fetch_response::NodeEndpoint, node_id, 2)] })
+        message!(ShareFetchResponse {
+            node_endpoints: vec![endpoint!(share_fetch_response::NodeEndpoint, node_id, 2)]
+        })
     }
 }
 
 impl Sample for ShareAcknowledgeRequest {
     fn response(_: i16) -> ShareAcknowledgeResponse {
-        message!(ShareAcknowledgeResponse { node_endpoints: vec![endpoint!(share_acknowledge_response::NodeEndpoint, node_id, 2)] })
+        message!(ShareAcknowledgeResponse {
+            node_endpoints: vec![endpoint!(
+                share_acknowledge_response::NodeEndpoint,
+                node_id,
+                2
+            )]
+        })
     }
 }
 
 impl Sample for OffsetCommitRequest {
     fn request(_: i16) -> Self {
         use offset_commit_request::*;
-        let partitions = vec![message!(OffsetCommitRequestPartition { committed_offset: 42, committed_metadata: Some("md".into()) })];
-        message!(Self { topics: vec![message!(OffsetCommitRequestTopic { name: name(), partitions: partitions })] })
+        let partitions = vec![message!(OffsetCommitRequestPartition {
+            committed_offset: 42,
+            committed_metadata: Some("md".into())
+        })];
+        message!(Self {
+            topics: vec![message!(OffsetCommitRequestTopic {
+                name: name(),
+                partitions: partitions
+            })]
+        })
     }
 
     fn response(version: i16) -> OffsetCommitResponse {
         use offset_commit_response::*;
-        let topic = message!(OffsetCommitResponseTopic { name: only(version < 10, name()), topic_id: only(version >= 10, TOPIC_ID) });
-        message!(OffsetCommitResponse { topics: vec![topic.with_partitions(vec![OffsetCommitResponsePartition::default()])] })
+        let topic = message!(OffsetCommitResponseTopic {
+            name: only(version < 10, name()),
+            topic_id: only(version >= 10, TOPIC_ID)
+        });
+        message!(OffsetCommitResponse {
+            topics: vec![topic.with_partitions(vec![OffsetCommitResponsePartition::default()])]
+        })
     }
 }
 
@@ -234,14 +359,26 @@ impl Sample for OffsetFetchRequest {
     fn response(version: i16) -> OffsetFetchResponse {
         use offset_fetch_response::*;
         if version < 8 {
-            let partitions = vec![message!(OffsetFetchResponsePartition { committed_offset: 42 })];
+            let partitions = vec![message!(OffsetFetchResponsePartition {
+                committed_offset: 42
+            })];
             return message!(OffsetFetchResponse {
-                topics: vec![message!(OffsetFetchResponseTopic { name: name(), partitions: partitions })]
+                topics: vec![message!(OffsetFetchResponseTopic {
+                    name: name(),
+                    partitions: partitions
+                })]
             });
         }
-        let partitions = vec![message!(OffsetFetchResponsePartitions { committed_offset: 42 })];
-        let topics = vec![message!(OffsetFetchResponseTopics { name: name(), partitions: partitions })];
-        message!(OffsetFetchResponse { groups: vec![message!(OffsetFetchResponseGroup { topics: topics })] })
+        let partitions = vec![message!(OffsetFetchResponsePartitions {
+            committed_offset: 42
+        })];
+        let topics = vec![message!(OffsetFetchResponseTopics {
+            name: name(),
+            partitions: partitions
+        })];
+        message!(OffsetFetchResponse {
+            groups: vec![message!(OffsetFetchResponseGroup { topics: topics })]
+        })
     }
 }
 
@@ -249,7 +386,12 @@ impl Sample for ListOffsetsRequest {
     fn response(_: i16) -> ListOffsetsResponse {
         use list_offsets_response::*;
         let partitions = vec![message!(ListOffsetsPartitionResponse { offset: 42 })];
-        message!(ListOffsetsResponse { topics: vec![message!(ListOffsetsTopicResponse { name: name(), partitions: partitions })] })
+        message!(ListOffsetsResponse {
+            topics: vec![message!(ListOffsetsTopicResponse {
+                name: name(),
+                partitions: partitions
+            })]
+        })
     }
 }
 
@@ -258,21 +400,33 @@ impl Sample for OffsetForLeaderEpochRequest {
         use offset_for_leader_epoch_response::*;
         let partitions = vec![message!(EpochEndOffset { end_offset: 42 })];
         message!(OffsetForLeaderEpochResponse {
-            topics: vec![message!(OffsetForLeaderTopicResult { topic: name(), partitions: partitions })]
+            topics: vec![message!(OffsetForLeaderTopicResult {
+                topic: name(),
+                partitions: partitions
+            })]
         })
     }
 }
 
 impl Sample for AddPartitionsToTxnRequest {
     fn request(_: i16) -> Self {
-        let topic = message!(add_partitions_to_txn_request::AddPartitionsToTxnTopic { name: name(), partitions: vec![0] });
-        message!(Self { v3_and_below_topics: vec![topic] })
+        let topic = message!(add_partitions_to_txn_request::AddPartitionsToTxnTopic {
+            name: name(),
+            partitions: vec![0]
+        });
+        message!(Self {
+            v3_and_below_topics: vec![topic]
+        })
     }
 }
 
 impl Sample for CreateTopicsRequest {
     fn request(_: i16) -> Self {
-        message!(Self { topics: vec![message!(create_topics_request::CreatableTopic { name: name() })] })
+        message!(Self {
+            topics: vec![message!(create_topics_request::CreatableTopic {
+                name: name()
+            })]
+        })
     }
 }
 
@@ -280,30 +434,70 @@ impl Sample for TxnOffsetCommitRequest {
     fn request(_: i16) -> Self {
         use txn_offset_commit_request::*;
         let partitions = vec![TxnOffsetCommitRequestPartition::default()];
-        message!(Self { topics: vec![message!(TxnOffsetCommitRequestTopic { name: name(), partitions: partitions })] })
+        message!(Self {
+            topics: vec![message!(TxnOffsetCommitRequestTopic {
+                name: name(),
+                partitions: partitions
+            })]
+        })
     }
 }
 
 /// A request frame and its response frame, for every version of every API that the proxy decodes.
 pub(super) fn exchanges() -> Vec<[Bytes; 2]> {
     fn pair<R: Sample>(version: i16, response: &R::Response) -> [Bytes; 2] {
-        [request_frame(7, version, &R::request(version)), response_frame(7, version, response)]
+        [
+            request_frame(7, version, &R::request(version)),
+            response_frame(7, version, response),
+        ]
     }
-    let mut all = vec![[commit_by_id(), response_frame(7, 10, &OffsetCommitRequest::response(10))]];
+    let mut all = vec![[
+        commit_by_id(),
+        response_frame(7, 10, &OffsetCommitRequest::response(10)),
+    ]];
     macro_rules! add {
         ($($request:ty),*) => {
-            $(all.extend(versions::<$request>().map(|version| pair::<$request>(version, &<$request>::response(version))));)*
+            $(all.extend(
+                versions::<$request>().map(
+                    |version| pair::<$request>(version, &<$request>::response(version))
+                )
+            );)*
         };
     }
-    add!(ApiVersionsRequest, MetadataRequest, ProduceRequest, FetchRequest, FindCoordinatorRequest, DescribeClusterRequest);
-    add!(ShareFetchRequest, ShareAcknowledgeRequest, OffsetCommitRequest, OffsetFetchRequest, InitProducerIdRequest, EndTxnRequest);
-    add!(JoinGroupRequest, SyncGroupRequest, HeartbeatRequest, ConsumerGroupHeartbeatRequest);
-    all.extend([pair::<ProduceRequest>(13, &produce_hint(13)), pair::<FetchRequest>(16, &fetch_hint(16))]);
+    add!(
+        ApiVersionsRequest,
+        MetadataRequest,
+        ProduceRequest,
+        FetchRequest,
+        FindCoordinatorRequest,
+        DescribeClusterRequest
+    );
+    add!(
+        ShareFetchRequest,
+        ShareAcknowledgeRequest,
+        OffsetCommitRequest,
+        OffsetFetchRequest,
+        InitProducerIdRequest,
+        EndTxnRequest
+    );
+    add!(
+        JoinGroupRequest,
+        SyncGroupRequest,
+        HeartbeatRequest,
+        ConsumerGroupHeartbeatRequest
+    );
+    all.extend([
+        pair::<ProduceRequest>(13, &produce_hint(13)),
+        pair::<FetchRequest>(16, &fetch_hint(16)),
+    ]);
     all
 }
 
 /// An input for `fuzz`: the choice of a fault, then Metadata and this exchange.
 pub(super) fn stream(fault: u8, [request, response]: &[Bytes; 2]) -> Vec<u8> {
-    let metadata = (request_frame(6, 12, &MetadataRequest::request(12)), response_frame(6, 12, &MetadataRequest::response(12)));
+    let metadata = (
+        request_frame(6, 12, &MetadataRequest::request(12)),
+        response_frame(6, 12, &MetadataRequest::response(12)),
+    );
     [&[fault][..], &metadata.0, request, &metadata.1, response].concat()
 }

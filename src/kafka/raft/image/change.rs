@@ -80,7 +80,8 @@ pub enum Change {
     TransactionAborted,
     /// The record does not affect the image.
     Nothing,
-    /// The record was not applied, because it cannot be decoded or is inconsistent with earlier records.
+    /// The record was not applied, because it cannot be decoded or is inconsistent with earlier
+    /// records.
     Refused {
         /// The decoding or replay error.
         reason: String,

@@ -1,7 +1,8 @@
 //! The metadata image: the cluster state that results from replaying the metadata log.
 //!
-//! The rules are Kafka's (`MetadataDelta` and `PartitionRegistration.merge`, 4.3.0). An inconsistent record, such as a change to an unknown
-//! partition, is rejected and leaves the image unchanged. `ledger` tracks which records are committed.
+//! The rules are Kafka's (`MetadataDelta` and `PartitionRegistration.merge`, 4.3.0). An
+//! inconsistent record, such as a change to an unknown partition, is rejected and leaves the image
+//! unchanged. `ledger` tracks which records are committed.
 
 mod change;
 mod partition;

@@ -47,9 +47,13 @@ impl Partition {
 
     /// Applies a change, like Java's `PartitionRegistration.merge`.
     pub(super) fn merged(&self, record: &PartitionChangeRecord) -> Result<Self, ReplayError> {
-        let or = |new: &Option<Vec<BrokerId>>, old: &Vec<BrokerId>| new.as_ref().unwrap_or(old).clone();
+        let or =
+            |new: &Option<Vec<BrokerId>>, old: &Vec<BrokerId>| new.as_ref().unwrap_or(old).clone();
         let (leader, leader_epoch) = match record.leader {
-            Some(leader) => (known(leader), LeaderEpoch(self.leader_epoch.0.wrapping_add(1))),
+            Some(leader) => (
+                known(leader),
+                LeaderEpoch(self.leader_epoch.0.wrapping_add(1)),
+            ),
             None => (self.leader, self.leader_epoch),
         };
         Ok(Self {
@@ -62,7 +66,9 @@ impl Partition {
             isr: or(&record.isr, &self.isr),
             elr: or(&record.elr, &self.elr),
             last_known_elr: or(&record.last_known_elr, &self.last_known_elr),
-            is_recovering: record.recovery.map_or(Ok(self.is_recovering), is_recovering)?,
+            is_recovering: record
+                .recovery
+                .map_or(Ok(self.is_recovering), is_recovering)?,
         })
     }
 }
@@ -76,6 +82,9 @@ fn is_recovering(state: i8) -> Result<bool, ReplayError> {
     match state {
         0 => Ok(false),
         1 => Ok(true),
-        other => Err(ReplayError::Value { field: "leader recovery state", value: other }),
+        other => Err(ReplayError::Value {
+            field: "leader recovery state",
+            value: other,
+        }),
     }
 }

@@ -25,15 +25,44 @@ impl TailObserver for EventRecorder {
         let mut state = self.0.lock().unwrap();
         state.apply(event);
         let line = match event {
-            TailEvent::Image { image, offset, controller, why } => {
-                format!("image {why:?} to {offset} from {controller}: {} topics", image.topics().len())
+            TailEvent::Image {
+                image,
+                offset,
+                controller,
+                why,
+            } => {
+                format!(
+                    "image {why:?} to {offset} from {controller}: {} topics",
+                    image.topics().len()
+                )
             }
-            TailEvent::Record(record) => format!("record {} of epoch {}: {}", record.offset, record.controller_epoch.0, describe(record)),
-            TailEvent::Committed { high_watermark, not_before } => {
-                format!("committed {high_watermark}{}", if not_before.is_some() { "" } else { " (first response)" })
+            TailEvent::Record(record) => format!(
+                "record {} of epoch {}: {}",
+                record.offset,
+                record.controller_epoch.0,
+                describe(record)
+            ),
+            TailEvent::Committed {
+                high_watermark,
+                not_before,
+            } => {
+                format!(
+                    "committed {high_watermark}{}",
+                    if not_before.is_some() {
+                        ""
+                    } else {
+                        " (first response)"
+                    }
+                )
             }
-            TailEvent::Truncated { to_offset, records } => format!("truncated {records} from {to_offset} on"),
-            TailEvent::Followed { controller, epoch, detail } => match (controller, epoch) {
+            TailEvent::Truncated { to_offset, records } => {
+                format!("truncated {records} from {to_offset} on")
+            }
+            TailEvent::Followed {
+                controller,
+                epoch,
+                detail,
+            } => match (controller, epoch) {
                 (Some(node), Some(epoch)) => format!("follows {node} in epoch {}", epoch.0),
                 _ => format!("no leader: {detail}"),
             },
@@ -53,28 +82,40 @@ fn describe(record: &TailRecord) -> String {
 }
 
 impl Recorded {
-    /// Applies an event and checks the tail's invariants: no gaps, images that match the records, and a rising high watermark.
+    /// Applies an event and checks the tail's invariants: no gaps, images that match the records,
+    /// and a rising high watermark.
     fn apply(&mut self, event: &TailEvent<'_>) {
         match event {
-            TailEvent::Image { image, offset, why, .. } => {
+            TailEvent::Image {
+                image, offset, why, ..
+            } => {
                 if *why != ImageReason::Truncated {
                     self.committed = self.committed.max(offset + 1);
                 }
                 if self.next == Some(offset + 1) {
-                    assert_eq!(&self.image, *image, "the image is that of the reported records");
+                    assert_eq!(
+                        &self.image, *image,
+                        "the image is that of the reported records"
+                    );
                 }
                 self.image = Image::clone(image);
                 self.next = Some(offset + 1);
             }
             // Only rejected records may precede an image.
-            TailEvent::Record(record) if self.next.is_none() && matches!(record.change, Change::Refused { .. }) => {}
+            TailEvent::Record(record)
+                if self.next.is_none() && matches!(record.change, Change::Refused { .. }) => {}
             TailEvent::Record(record) => {
-                assert_eq!(Some(record.offset), self.next, "records are reported without gaps, after an image");
+                assert_eq!(
+                    Some(record.offset),
+                    self.next,
+                    "records are reported without gaps, after an image"
+                );
                 self.next = Some(record.offset + 1);
                 if let LogEntry::Metadata(metadata) = &record.entry {
                     let _ = self.image.replay(metadata);
                 }
-                self.records.insert(record.offset, TailRecord::clone(record));
+                self.records
+                    .insert(record.offset, TailRecord::clone(record));
             }
             TailEvent::Committed { high_watermark, .. } => {
                 assert!(*high_watermark > self.committed && Some(*high_watermark) <= self.next);

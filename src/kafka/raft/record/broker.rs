@@ -27,7 +27,8 @@ pub struct BrokerRegistration {
     pub in_controlled_shutdown: bool,
     /// Its log directories (version 3 and later).
     pub directories: Vec<DirectoryId>,
-    /// The directories that get no new partitions (version 4 and later), or `None` if not reported yet.
+    /// The directories that get no new partitions (version 4 and later), or `None` if not reported
+    /// yet.
     pub cordoned: Option<Vec<DirectoryId>>,
 }
 
@@ -90,13 +91,22 @@ impl BrokerRegistration {
 }
 
 fn endpoint(fields: &mut Fields<'_>) -> Result<Endpoint, RecordError> {
-    let endpoint = Endpoint { name: fields.text()?, host: fields.text()?, port: fields.u16()?, security_protocol: fields.i16()? };
+    let endpoint = Endpoint {
+        name: fields.text()?,
+        host: fields.text()?,
+        port: fields.u16()?,
+        security_protocol: fields.i16()?,
+    };
     fields.no_tagged()?;
     Ok(endpoint)
 }
 
 fn feature(fields: &mut Fields<'_>) -> Result<FeatureRange, RecordError> {
-    let feature = FeatureRange { name: fields.text()?, min: fields.i16()?, max: fields.i16()? };
+    let feature = FeatureRange {
+        name: fields.text()?,
+        min: fields.i16()?,
+        max: fields.i16()?,
+    };
     fields.no_tagged()?;
     Ok(feature)
 }
@@ -122,7 +132,14 @@ impl BrokerChange {
     /// A record that changes nothing.
     #[must_use]
     pub fn of(broker: BrokerId, broker_epoch: i64) -> Self {
-        Self { broker, broker_epoch, fenced: 0, in_controlled_shutdown: 0, directories: Vec::new(), cordoned: None }
+        Self {
+            broker,
+            broker_epoch,
+            fenced: 0,
+            in_controlled_shutdown: 0,
+            directories: Vec::new(),
+            cordoned: None,
+        }
     }
 
     pub(super) fn read(version: i16, fields: &mut Fields<'_>) -> Result<Self, RecordError> {

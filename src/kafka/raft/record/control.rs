@@ -34,7 +34,8 @@ pub enum ControlRecord {
 }
 
 impl ControlRecord {
-    /// Decodes a control record from its key (version and type) and its value. Unused fields are not read.
+    /// Decodes a control record from its key (version and type) and its value. Unused fields are
+    /// not read.
     ///
     /// # Errors
     /// The key or value is truncated.
@@ -48,10 +49,16 @@ impl ControlRecord {
             Ok::<_, RecordError>(value)
         };
         Ok(match kind {
-            2 => Self::LeaderChange { leader: body()?.broker()? },
-            3 => Self::SnapshotHeader { last_contained_timestamp_ms: body()?.i64()? },
+            2 => Self::LeaderChange {
+                leader: body()?.broker()?,
+            },
+            3 => Self::SnapshotHeader {
+                last_contained_timestamp_ms: body()?.i64()?,
+            },
             4 => Self::SnapshotFooter,
-            5 => Self::KRaftVersion { level: body()?.i16()? },
+            5 => Self::KRaftVersion {
+                level: body()?.i16()?,
+            },
             6 => Self::Voters,
             other => Self::Other { kind: other },
         })

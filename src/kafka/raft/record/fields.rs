@@ -1,5 +1,5 @@
-//! Reads fields in Kafka's flexible encoding (KIP-482), which all metadata records use. Counts and lengths are checked against the
-//! remaining bytes.
+//! Reads fields in Kafka's flexible encoding (KIP-482), which all metadata records use. Counts and
+//! lengths are checked against the remaining bytes.
 
 use uuid::Uuid;
 
@@ -60,9 +60,13 @@ impl<'a> Fields<'a> {
     }
 
     pub(super) fn text_or_null(&mut self) -> Result<Option<String>, RecordError> {
-        let Some(length) = self.length()? else { return Ok(None) };
+        let Some(length) = self.length()? else {
+            return Ok(None);
+        };
         let bytes = self.bytes(length)?;
-        std::str::from_utf8(bytes).map(|text| Some(text.to_owned())).map_err(|_| RecordError::Text)
+        std::str::from_utf8(bytes)
+            .map(|text| Some(text.to_owned()))
+            .map_err(|_| RecordError::Text)
     }
 
     pub(super) fn text(&mut self) -> Result<String, RecordError> {
@@ -75,11 +79,19 @@ impl<'a> Fields<'a> {
         bytes_min: usize,
         mut element: impl FnMut(&mut Self) -> Result<T, RecordError>,
     ) -> Result<Option<Vec<T>>, RecordError> {
-        let Some(count) = self.length()? else { return Ok(None) };
+        let Some(count) = self.length()? else {
+            return Ok(None);
+        };
         if count.saturating_mul(bytes_min) > self.rest.len() {
-            return Err(RecordError::Short { needed: count.saturating_mul(bytes_min), left: self.rest.len() });
+            return Err(RecordError::Short {
+                needed: count.saturating_mul(bytes_min),
+                left: self.rest.len(),
+            });
         }
-        (0..count).map(|_| element(self)).collect::<Result<_, _>>().map(Some)
+        (0..count)
+            .map(|_| element(self))
+            .collect::<Result<_, _>>()
+            .map(Some)
     }
 
     pub(super) fn array<T>(
@@ -87,7 +99,8 @@ impl<'a> Fields<'a> {
         bytes_min: usize,
         element: impl FnMut(&mut Self) -> Result<T, RecordError>,
     ) -> Result<Vec<T>, RecordError> {
-        self.array_or_null(bytes_min, element)?.ok_or(RecordError::Null)
+        self.array_or_null(bytes_min, element)?
+            .ok_or(RecordError::Null)
     }
 
     pub(super) fn brokers(&mut self) -> Result<Vec<BrokerId>, RecordError> {
@@ -106,15 +119,21 @@ impl<'a> Fields<'a> {
         self.array_or_null(16, Self::uuid)
     }
 
-    /// Reads the tagged fields at the end of a structure. `read` gets each field and returns whether it knows the tag. Unknown fields are
-    /// skipped, and known ones must be consumed completely.
-    pub(super) fn tagged(&mut self, mut read: impl FnMut(u32, &mut Self) -> Result<bool, RecordError>) -> Result<(), RecordError> {
+    /// Reads the tagged fields at the end of a structure. `read` gets each field and returns
+    /// whether it knows the tag. Unknown fields are skipped, and known ones must be consumed
+    /// completely.
+    pub(super) fn tagged(
+        &mut self,
+        mut read: impl FnMut(u32, &mut Self) -> Result<bool, RecordError>,
+    ) -> Result<(), RecordError> {
         for _ in 0..self.varint()? {
             let tag = self.varint()?;
             let length = self.varint()? as usize;
             let mut field = Fields::new(self.bytes(length)?);
             if read(tag, &mut field)? && field.left() > 0 {
-                return Err(RecordError::Surplus { bytes: field.left() });
+                return Err(RecordError::Surplus {
+                    bytes: field.left(),
+                });
             }
         }
         Ok(())
@@ -131,14 +150,20 @@ impl<'a> Fields<'a> {
     }
 
     fn bytes(&mut self, length: usize) -> Result<&'a [u8], RecordError> {
-        let short = RecordError::Short { needed: length, left: self.rest.len() };
+        let short = RecordError::Short {
+            needed: length,
+            left: self.rest.len(),
+        };
         let (bytes, rest) = self.rest.split_at_checked(length).ok_or(short)?;
         self.rest = rest;
         Ok(bytes)
     }
 
     fn take<const BYTES: usize>(&mut self) -> Result<[u8; BYTES], RecordError> {
-        let short = RecordError::Short { needed: BYTES, left: self.rest.len() };
+        let short = RecordError::Short {
+            needed: BYTES,
+            left: self.rest.len(),
+        };
         let (taken, rest) = self.rest.split_first_chunk().ok_or(short)?;
         self.rest = rest;
         Ok(*taken)

@@ -1,7 +1,9 @@
-//! Decodes records of the metadata log (`__cluster_metadata`), following Kafka's definitions (4.4.0).
+//! Decodes records of the metadata log (`__cluster_metadata`), following Kafka's definitions
+//! (4.4.0).
 //!
-//! A value consists of three varints (frame version, record type, record version) and the body. Types that the image needs are decoded in
-//! all versions, and others are skipped. A version newer than the known ones is rejected, because its untagged fields cannot be parsed.
+//! A value consists of three varints (frame version, record type, record version) and the body.
+//! Types that the image needs are decoded in all versions, and others are skipped. A version newer
+//! than the known ones is rejected, because its untagged fields cannot be parsed.
 
 mod broker;
 mod control;
@@ -12,7 +14,9 @@ mod topic;
 
 use uuid::Uuid;
 
-pub use broker::{BrokerChange, BrokerRegistration, ControllerRegistration, Endpoint, FeatureRange};
+pub use broker::{
+    BrokerChange, BrokerRegistration, ControllerRegistration, Endpoint, FeatureRange,
+};
 pub use control::ControlRecord;
 pub use topic::{PartitionChangeRecord, PartitionRecord};
 
@@ -55,7 +59,10 @@ pub enum RecordError {
         version: u32,
     },
     /// A known record type has an unknown version.
-    #[error("unsupported version {version} of record type {api_key}; the latest supported version is {newest}")]
+    #[error(
+        "unsupported version {version} of record type {api_key}; the latest supported version is \
+         {newest}"
+    )]
     Version {
         /// The record type.
         api_key: i16,
@@ -167,12 +174,19 @@ impl MetadataRecord {
         if frame != FRAME_VERSION {
             return Err(RecordError::Frame { version: frame });
         }
-        let [api_key, version] = [fields.varint()?, fields.varint()?].map(|number| i16::try_from(number).map_err(|_| RecordError::Number));
+        let [api_key, version] = [fields.varint()?, fields.varint()?]
+            .map(|number| i16::try_from(number).map_err(|_| RecordError::Number));
         let api_key = api_key?;
         let version = version?;
-        let Some(newest) = newest_version(api_key) else { return Ok(Self::Other { api_key }) };
+        let Some(newest) = newest_version(api_key) else {
+            return Ok(Self::Other { api_key });
+        };
         if version > newest {
-            return Err(RecordError::Version { api_key, version, newest });
+            return Err(RecordError::Version {
+                api_key,
+                version,
+                newest,
+            });
         }
         let record = Self::body(api_key, version, &mut fields)?;
         match fields.left() {
@@ -190,21 +204,40 @@ impl MetadataRecord {
             23 => return tagged_text(fields).map(|name| Self::BeginTransaction { name }),
             25 => return tagged_text(fields).map(|reason| Self::AbortTransaction { reason }),
             27 => return ControllerRegistration::read(fields).map(Self::RegisterController),
-            1 => Self::UnregisterBroker { broker: fields.broker()?, broker_epoch: fields.i64()? },
-            2 => Self::Topic { name: TopicName::from(&*fields.text()?), id: topic_id(fields)? },
+            1 => Self::UnregisterBroker {
+                broker: fields.broker()?,
+                broker_epoch: fields.i64()?,
+            },
+            2 => Self::Topic {
+                name: TopicName::from(&*fields.text()?),
+                id: topic_id(fields)?,
+            },
             4 => Self::Config {
                 resource_type: fields.i8()?,
                 resource_name: fields.text()?,
                 name: fields.text()?,
                 value: fields.text_or_null()?,
             },
-            7 => Self::FenceBroker { broker: fields.broker()?, broker_epoch: fields.i64()? },
-            8 => Self::UnfenceBroker { broker: fields.broker()?, broker_epoch: fields.i64()? },
-            9 => Self::RemoveTopic { id: topic_id(fields)? },
-            12 => Self::FeatureLevel { name: fields.text()?, level: fields.i16()? },
+            7 => Self::FenceBroker {
+                broker: fields.broker()?,
+                broker_epoch: fields.i64()?,
+            },
+            8 => Self::UnfenceBroker {
+                broker: fields.broker()?,
+                broker_epoch: fields.i64()?,
+            },
+            9 => Self::RemoveTopic {
+                id: topic_id(fields)?,
+            },
+            12 => Self::FeatureLevel {
+                name: fields.text()?,
+                level: fields.i16()?,
+            },
             20 => Self::NoOp,
             24 => Self::EndTransaction,
-            28 => Self::ClearElr { topic: fields.text()? },
+            28 => Self::ClearElr {
+                topic: fields.text()?,
+            },
             other => return Ok(Self::Other { api_key: other }),
         };
         fields.no_tagged()?;

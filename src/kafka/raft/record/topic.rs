@@ -31,7 +31,8 @@ pub struct PartitionRecord {
     pub directories: Vec<DirectoryId>,
     /// Eligible leader replicas (version 2 and later), or `None` for null.
     pub elr: Option<Vec<BrokerId>>,
-    /// The last replicas that were eligible or in sync, if none are now (version 2 and later), or `None` for null.
+    /// The last replicas that were eligible or in sync, if none are now (version 2 and later), or
+    /// `None` for null.
     pub last_known_elr: Option<Vec<BrokerId>>,
 }
 
@@ -47,7 +48,11 @@ impl PartitionRecord {
             leader: fields.broker()?,
             leader_epoch: fields.i32()?,
             partition_epoch: fields.i32()?,
-            directories: if version >= 1 { fields.uuids()? } else { Vec::new() },
+            directories: if version >= 1 {
+                fields.uuids()?
+            } else {
+                Vec::new()
+            },
             recovery: 0,
             elr: None,
             last_known_elr: None,
@@ -74,7 +79,8 @@ pub struct PartitionChangeRecord {
     pub(crate) topic: TopicId,
     /// In-sync replicas.
     pub isr: Option<Vec<BrokerId>>,
-    /// The new leader, or -1 for none. Setting it increases the leader epoch, even if the leader is the same.
+    /// The new leader, or -1 for none. Setting it increases the leader epoch, even if the leader is
+    /// the same.
     pub leader: Option<BrokerId>,
     /// Its replicas.
     pub replicas: Option<Vec<BrokerId>>,
@@ -120,11 +126,17 @@ impl PartitionChangeRecord {
         fields.tagged(|tag, field| {
             match tag {
                 0 => record.isr = field.brokers_or_null()?,
-                1 => record.leader = Some(field.broker()?).filter(|leader| leader.0 != NO_LEADER_CHANGE),
+                1 => {
+                    record.leader =
+                        Some(field.broker()?).filter(|leader| leader.0 != NO_LEADER_CHANGE)
+                }
                 2 => record.replicas = field.brokers_or_null()?,
                 3 => record.removing = field.brokers_or_null()?,
                 4 => record.adding = field.brokers_or_null()?,
-                5 => record.recovery = Some(field.i8()?).filter(|recovery| *recovery != NO_RECOVERY_CHANGE),
+                5 => {
+                    record.recovery =
+                        Some(field.i8()?).filter(|recovery| *recovery != NO_RECOVERY_CHANGE)
+                }
                 6 if version >= 2 => record.elr = field.brokers_or_null()?,
                 7 if version >= 2 => record.last_known_elr = field.brokers_or_null()?,
                 8 if version >= 1 => record.directories = field.uuids_or_null()?,

@@ -1,6 +1,7 @@
 //! Encodes JSON as an Avro datum.
 //!
-//! The library parses the schema. Its encoder is not used, because it rounds numbers, drops unknown fields and has no limits.
+//! The library parses the schema. Its encoder is not used, because it rounds numbers, drops unknown
+//! fields and has no limits.
 
 mod datum;
 mod number;
@@ -24,7 +25,10 @@ pub(super) struct Encoder {
 
 impl Encoder {
     pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<Self, ContentError> {
-        Ok(Self { schema: LinkedSchema::load(spec, files)?, decimal_strings_are_bytes: false })
+        Ok(Self {
+            schema: LinkedSchema::load(spec, files)?,
+            decimal_strings_are_bytes: false,
+        })
     }
 
     /// The schema with all its types, for a registry.
@@ -36,21 +40,34 @@ impl Encoder {
         self.schema.has_decimals
     }
 
-    /// Whether the record writes a decimal with a character that no number has, and that only bytes would explain.
+    /// Whether the record writes a decimal with a character that no number has, and that only bytes
+    /// would explain.
     pub(super) fn has_decimal_bytes(&self, json: &[u8]) -> Result<bool, String> {
         self.write(json, true, &mut Vec::new())
     }
 
     pub(super) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        self.write(json, self.decimal_strings_are_bytes, out).map(drop)
+        self.write(json, self.decimal_strings_are_bytes, out)
+            .map(drop)
     }
 
-    fn write(&self, json: &[u8], decimal_strings_are_bytes: bool, out: &mut Vec<u8>) -> Result<bool, String> {
+    fn write(
+        &self,
+        json: &[u8],
+        decimal_strings_are_bytes: bool,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, String> {
         let invalid = |error| format!("invalid JSON: {}", json_problem(&error));
         serde_json::from_slice::<serde::de::IgnoredAny>(json).map_err(invalid)?;
         let (indexed, numbers) = json::index_numbers(json);
         let value = serde_json::from_slice(&indexed).map_err(invalid)?;
-        let mut writer = DatumWriter::new(&self.schema, &numbers, json.len(), decimal_strings_are_bytes, out);
+        let mut writer = DatumWriter::new(
+            &self.schema,
+            &numbers,
+            json.len(),
+            decimal_strings_are_bytes,
+            out,
+        );
         writer.write_record(&value)?;
         Ok(writer.has_decimal_bytes)
     }

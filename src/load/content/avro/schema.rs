@@ -12,7 +12,8 @@ use crate::load::content::scan::RECORD_BYTES_MAX;
 use crate::load::content::{ContentError, PlanFiles, json_problem};
 use crate::model::SchemaSpec;
 
-/// The attribute that holds a field's default. The library would expand every default, without a limit, and rejects those of decimals.
+/// The attribute that holds a field's default. The library would expand every default, without a
+/// limit, and rejects those of decimals.
 pub(super) const DEFAULT: &str = "chaos-default";
 
 /// The most levels of types within types.
@@ -38,24 +39,50 @@ impl LinkedSchema {
             let (text, mut json) = read(import, files)?;
             bytes += text.len();
             if bytes as u64 > TEXT_BYTES_MAX {
-                return Err(ContentError::new(import, "the schema files exceed the limit of 1 MiB in all", "import only those in use"));
+                return Err(ContentError::new(
+                    import,
+                    "the schema files exceed the limit of 1 MiB in all",
+                    "import only those in use",
+                ));
             }
-            linker.import(&mut json, "").map_err(|why| ContentError::new(import, why, "import only one definition of each type"))?;
+            linker.import(&mut json, "").map_err(|why| {
+                ContentError::new(import, why, "import only one definition of each type")
+            })?;
         }
-        linker.link(&mut json, "", 0).map_err(|why| ContentError::new(path, why, "use a smaller schema"))?;
-        let text = if spec.imports.is_empty() { text } else { json.to_string() };
+        linker
+            .link(&mut json, "", 0)
+            .map_err(|why| ContentError::new(path, why, "use a smaller schema"))?;
+        let text = if spec.imports.is_empty() {
+            text
+        } else {
+            json.to_string()
+        };
         hide_defaults(&mut json);
         let invalid = |error| match &linker.undefined {
             Some(name) => {
-                let hint = "name the files that define its types, as in `imports = [\"address.avsc\"]` beside `schema`";
-                ContentError::new(path, format!("the type `{}` is not defined", name.escape_debug()), hint)
+                let hint = "name the files that define its types, as in `imports = \
+                            [\"address.avsc\"]` beside `schema`";
+                ContentError::new(
+                    path,
+                    format!("the type `{}` is not defined", name.escape_debug()),
+                    hint,
+                )
             }
             None => ContentError::new(path, format!("invalid Avro schema: {error}"), HINT),
         };
         let root = Schema::parse(&json).map_err(invalid)?;
         let resolved = ResolvedSchema::try_from(&root).map_err(invalid)?;
-        let names = resolved.get_names().iter().map(|(name, schema)| (name.clone(), (*schema).clone())).collect();
-        Ok(Self { text, root, names, has_decimals: linker.has_decimals })
+        let names = resolved
+            .get_names()
+            .iter()
+            .map(|(name, schema)| (name.clone(), (*schema).clone()))
+            .collect();
+        Ok(Self {
+            text,
+            root,
+            names,
+            has_decimals: linker.has_decimals,
+        })
     }
 }
 
@@ -63,7 +90,11 @@ impl LinkedSchema {
 fn read(path: &str, files: &PlanFiles) -> Result<(String, Json), ContentError> {
     let text = without_comments(&files.text(path)?);
     let json = serde_json::from_str(&text).map_err(|error| {
-        ContentError::new(format!("{path}:{}:{}", error.line(), error.column()), format!("invalid JSON: {}", json_problem(&error)), HINT)
+        ContentError::new(
+            format!("{path}:{}:{}", error.line(), error.column()),
+            format!("invalid JSON: {}", json_problem(&error)),
+            HINT,
+        )
     })?;
     Ok((text, json))
 }
@@ -74,10 +105,18 @@ fn inner_types(json: &mut Json) -> Vec<&mut Json> {
     match json {
         Json::Array(variants) => inner.extend(variants),
         Json::Object(attributes) => {
-            let kind = attributes.get("type").and_then(Json::as_str).unwrap_or_default().to_owned();
+            let kind = attributes
+                .get("type")
+                .and_then(Json::as_str)
+                .unwrap_or_default()
+                .to_owned();
             match kind.as_str() {
                 "record" | "error" => {
-                    let fields = attributes.get_mut("fields").and_then(Json::as_array_mut).into_iter().flatten();
+                    let fields = attributes
+                        .get_mut("fields")
+                        .and_then(Json::as_array_mut)
+                        .into_iter()
+                        .flatten();
                     inner.extend(fields.filter_map(|field| field.get_mut("type")));
                 }
                 "array" => inner.extend(attributes.get_mut("items")),
@@ -92,21 +131,37 @@ fn inner_types(json: &mut Json) -> Vec<&mut Json> {
 }
 
 fn full_name(name: &str, namespace: &str) -> String {
-    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
+    if name.contains('.') || namespace.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{namespace}.{name}")
+    }
 }
 
 fn namespace_of(full_name: &str) -> &str {
-    full_name.rsplit_once('.').map_or("", |(namespace, _)| namespace)
+    full_name
+        .rsplit_once('.')
+        .map_or("", |(namespace, _)| namespace)
 }
 
 /// The full name of the type that `json` defines, if it defines one.
 fn defined_name(json: &Json, enclosing: &str) -> Option<String> {
-    let is_named = matches!(json["type"].as_str()?, "record" | "error" | "enum" | "fixed");
-    Some(full_name(json["name"].as_str().filter(|_| is_named)?, json["namespace"].as_str().unwrap_or(enclosing)))
+    let is_named = matches!(
+        json["type"].as_str()?,
+        "record" | "error" | "enum" | "fixed"
+    );
+    Some(full_name(
+        json["name"].as_str().filter(|_| is_named)?,
+        json["namespace"].as_str().unwrap_or(enclosing),
+    ))
 }
 
 fn hide_defaults(json: &mut Json) {
-    let fields = json.get_mut("fields").and_then(Json::as_array_mut).into_iter().flatten();
+    let fields = json
+        .get_mut("fields")
+        .and_then(Json::as_array_mut)
+        .into_iter()
+        .flatten();
     for field in fields.filter_map(Json::as_object_mut) {
         if let Some(default) = field.remove("default") {
             field.insert(DEFAULT.to_owned(), default);
@@ -122,7 +177,8 @@ struct Linker {
     /// By full name. Each refers to other named types only by name.
     imported: HashMap<String, Json>,
     defined: HashSet<String>,
-    /// The first name without a definition. The library decides whether that is an error, because it may be an alias.
+    /// The first name without a definition. The library decides whether that is an error, because
+    /// it may be an alias.
     undefined: Option<String>,
     has_decimals: bool,
 }
@@ -139,18 +195,27 @@ impl Linker {
         json["namespace"] = namespace.into();
         let definition = std::mem::replace(json, name.as_str().into());
         match self.imported.insert(name.clone(), definition) {
-            Some(other) if other != self.imported[name] => Err(format!("it defines `{}` differently", name.escape_debug())),
+            Some(other) if other != self.imported[name] => {
+                Err(format!("it defines `{}` differently", name.escape_debug()))
+            }
             _ => Ok(()),
         }
     }
 
     /// Replaces the first use of each imported type with its definition.
     fn link(&mut self, json: &mut Json, enclosing: &str, depth: usize) -> Result<(), String> {
-        const PRIMITIVES: [&str; 8] = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];
+        const PRIMITIVES: [&str; 8] = [
+            "null", "boolean", "int", "long", "float", "double", "bytes", "string",
+        ];
         if depth > DEPTH_MAX {
-            return Err(format!("its types are nested more than {DEPTH_MAX} levels deep"));
+            return Err(format!(
+                "its types are nested more than {DEPTH_MAX} levels deep"
+            ));
         }
-        let used = json.as_str().filter(|name| !PRIMITIVES.contains(name)).map(|name| full_name(name, enclosing));
+        let used = json
+            .as_str()
+            .filter(|name| !PRIMITIVES.contains(name))
+            .map(|name| full_name(name, enclosing));
         if let Some(used) = used.filter(|name| !self.defined.contains(name)) {
             match self.imported.remove(&used) {
                 Some(definition) => *json = definition,
@@ -160,9 +225,16 @@ impl Linker {
             }
         }
         if json["type"] == "fixed" && json["size"].as_u64() > Some(RECORD_BYTES_MAX as u64) {
-            return Err(format!("a `fixed` has {} bytes, but a record may have only {} MiB", json["size"], RECORD_BYTES_MAX >> 20));
+            return Err(format!(
+                "a `fixed` has {} bytes, but a record may have only {} MiB",
+                json["size"],
+                RECORD_BYTES_MAX >> 20
+            ));
         }
-        self.has_decimals |= matches!(json["logicalType"].as_str(), Some("decimal" | "big-decimal"));
+        self.has_decimals |= matches!(
+            json["logicalType"].as_str(),
+            Some("decimal" | "big-decimal")
+        );
         let name = defined_name(json, enclosing);
         self.defined.extend(name.clone());
         let namespace = name.as_deref().map_or(enclosing, namespace_of);

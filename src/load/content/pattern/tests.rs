@@ -8,7 +8,11 @@ use crate::model::{SchemaFormat, SchemaId, SchemaSpec};
 
 /// A pattern, a text that it matches, and one that it does not.
 const ROWS: &[[&str; 3]] = &[
-    [r"^[\w-\.]+@([\w-]+\.)+[\w-]{2,4}$", "a-b.c@example.com", "a,b@example.com"],
+    [
+        r"^[\w-\.]+@([\w-]+\.)+[\w-]{2,4}$",
+        "a-b.c@example.com",
+        "a,b@example.com",
+    ],
     [r"^[\p{L}\p{Z}\p{N}_.:/=+\-@]{0,256}$", "Zoë 李-7", "Zoë!"],
     [r"^\p{L}{1,255}$", "abc", "ab1"],
     [r"^(\p{Lu}\p{Ll}+ ?){3,100}$", "Åsa Öst Ek", "Åsa Öst"],
@@ -23,7 +27,11 @@ const ROWS: &[[&str; 3]] = &[
     [r"^(?=.*\d)\w+$", "a1", "é1"],
     [r"^\d$", "7", "٧"],
     [r"^\S\s\S$", "a\u{b}b", "a_b"],
-    [r"^[\u0020-\uD7FF\uE000-\uFFFD\uD800\uDC00-\uDBFF\uDFFF\t]*$", "a\t😀", "\na"],
+    [
+        r"^[\u0020-\uD7FF\uE000-\uFFFD\uD800\uDC00-\uDBFF\uDFFF\t]*$",
+        "a\t😀",
+        "\na",
+    ],
     [r"^[^\uD800-\uDFFF]$", "é", "ab"],
     [r"^\uD83D\uDE00$", "😀", "😁"],
     [r"^[^\0-\037]\cJ\x41[\b]$", "a\nA\u{8}", "\u{1f}\nA\u{8}"],
@@ -41,9 +49,19 @@ const ROWS: &[[&str; 3]] = &[
 ];
 
 fn load(schema: &Value) -> Result<Validator, String> {
-    let spec = SchemaSpec { format: SchemaFormat::Json, schema_file: "s".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(1) };
-    let files = PlanFiles { copies: [("s".to_owned(), schema.to_string().as_bytes().into())].into(), ..PlanFiles::default() };
-    Validator::load(&spec, &files).map(|(validator, _)| validator).map_err(|error| error.to_string())
+    let spec = SchemaSpec {
+        format: SchemaFormat::Json,
+        schema_file: "s".to_owned(),
+        imports: Vec::new(),
+        id: SchemaId::Fixed(1),
+    };
+    let files = PlanFiles {
+        copies: [("s".to_owned(), schema.to_string().as_bytes().into())].into(),
+        ..PlanFiles::default()
+    };
+    Validator::load(&spec, &files)
+        .map(|(validator, _)| validator)
+        .map_err(|error| error.to_string())
 }
 
 fn accepts<const N: usize>(schema: &Value, values: [Value; N]) -> [bool; N] {
@@ -54,36 +72,98 @@ fn accepts<const N: usize>(schema: &Value, values: [Value; N]) -> [bool; N] {
 #[test]
 fn patterns_of_java_and_javascript_match_values_and_names() {
     for [pattern, good, bad] in ROWS {
-        assert_eq!(accepts(&json!({ "pattern": pattern }), [json!(good), json!(bad), json!(1)]), [true, false, true], "{pattern}");
-        let names = json!({ "patternProperties": { *pattern: true }, "additionalProperties": false });
-        assert_eq!(accepts(&names, [json!({ *good: 1 }), json!({ *bad: 1 })]), [true, false], "{pattern}");
+        assert_eq!(
+            accepts(
+                &json!({ "pattern": pattern }),
+                [json!(good), json!(bad), json!(1)]
+            ),
+            [true, false, true],
+            "{pattern}"
+        );
+        let names =
+            json!({ "patternProperties": { *pattern: true }, "additionalProperties": false });
+        assert_eq!(
+            accepts(&names, [json!({ *good: 1 }), json!({ *bad: 1 })]),
+            [true, false],
+            "{pattern}"
+        );
     }
 }
 
 #[test]
 fn a_counted_repetition_ends_at_its_bound() {
-    for (pattern, letter, bound) in [(r"^\p{L}{1,255}$", "é", 255), (r"^\p{L}{1,255}$", "e", 255), (r"^[a-z]{0,5000}$", "e", 5_000)] {
-        assert_eq!(accepts(&json!({ "pattern": pattern }), [bound, bound + 1].map(|count| json!(letter.repeat(count)))), [true, false]);
+    for (pattern, letter, bound) in [
+        (r"^\p{L}{1,255}$", "é", 255),
+        (r"^\p{L}{1,255}$", "e", 255),
+        (r"^[a-z]{0,5000}$", "e", 5_000),
+    ] {
+        assert_eq!(
+            accepts(
+                &json!({ "pattern": pattern }),
+                [bound, bound + 1].map(|count| json!(letter.repeat(count)))
+            ),
+            [true, false]
+        );
     }
 }
 
 #[test]
 fn only_keywords_are_patterns() {
-    let schema = json!({ "properties": { "default": { "pattern": r"^[\w-.]$" }, "pattern": { "const": { "pattern": "a" } } } });
-    let values = [json!({ "default": "-", "pattern": { "pattern": "a" } }), json!({ "default": "," })];
+    let schema = json!(
+        {
+            "properties": {
+                "default": { "pattern": r"^[\w-.]$" }, "pattern": { "const": { "pattern": "a" } }
+            }
+        }
+    );
+    let values = [
+        json!({ "default": "-", "pattern": { "pattern": "a" } }),
+        json!({ "default": "," }),
+    ];
     assert_eq!(accepts(&schema, values), [true, false]);
-    let same = json!({ "patternProperties": { r"\d": { "minimum": 1 }, r"[\d]": { "maximum": 3 }, "[0-9]": { "not": { "const": 2 } } } });
-    assert_eq!(accepts(&same, [0, 1, 2, 4].map(|number| json!({ "7": number }))), [false, true, false, false]);
-    let referring = json!({ "patternProperties": { r"a\.": { "type": "integer" } }, "items": { "$ref": "#/patternProperties/a%5C." } });
-    assert_eq!(accepts(&referring, [json!([1]), json!(["a"])]), [true, false]);
+    let same = json!(
+        {
+            "patternProperties": {
+                r"\d": { "minimum": 1 },
+                r"[\d]": { "maximum": 3 },
+                "[0-9]": { "not": { "const": 2 } }
+            }
+        }
+    );
+    assert_eq!(
+        accepts(&same, [0, 1, 2, 4].map(|number| json!({ "7": number }))),
+        [false, true, false, false]
+    );
+    let referring = json!(
+        {
+            "patternProperties": { r"a\.": { "type": "integer" } },
+            "items": { "$ref": "#/patternProperties/a%5C." }
+        }
+    );
+    assert_eq!(
+        accepts(&referring, [json!([1]), json!(["a"])]),
+        [true, false]
+    );
 }
 
 #[test]
 fn errors_show_the_pattern_as_it_was_written() {
-    let mismatch = load(&json!({ "items": { "pattern": r"^\d$" } })).unwrap().check(br#"["pencil"]"#).unwrap_err();
-    assert_eq!(mismatch, r#"/0 does not match the JSON Schema: value does not match "^\d$""#);
+    let mismatch = load(&json!({ "items": { "pattern": r"^\d$" } }))
+        .unwrap()
+        .check(br#"["pencil"]"#)
+        .unwrap_err();
+    assert_eq!(
+        mismatch,
+        r#"/0 does not match the JSON Schema: value does not match "^\d$""#
+    );
     for pattern in ["(a", "[a", "[z-a]", "*", "a\\"] {
         let error = load(&json!({ "items": { "pattern": pattern } })).unwrap_err();
-        assert!(error.starts_with(&format!("s: invalid JSON Schema at #/items/pattern: {} is not a regular", json!(pattern))), "{error}");
+        assert!(
+            error.starts_with(&format!(
+                "s: invalid JSON Schema at #/items/pattern: {} is not a regular",
+                json!(pattern)
+            )),
+            "{error}"
+        );
     }
 }

@@ -10,7 +10,13 @@ use crate::probe::trace::{ClusterSnapshot, Responder, diagnose};
 
 fn advertise(observation: &mut TraceRound, node: i32, listener: &HostPort) {
     for responses in &mut observation.responses {
-        let brokers = responses.view.as_mut().unwrap().brokers.iter_mut().chain(&mut responses.cluster.as_mut().unwrap().brokers);
+        let brokers = responses
+            .view
+            .as_mut()
+            .unwrap()
+            .brokers
+            .iter_mut()
+            .chain(&mut responses.cluster.as_mut().unwrap().brokers);
         for broker in brokers.filter(|broker| broker.id == BrokerId(node)) {
             broker.listener = listener.clone();
         }
@@ -27,7 +33,10 @@ fn share(observation: &mut TraceRound) {
 fn lead_nothing(observation: &mut TraceRound) {
     edit(observation, &[1, 2], 2, |p| p.leader = Some(BrokerId(1)));
     observation.served.remove(&BrokerId(3));
-    observation.served.insert(BrokerId(1), Ok([0, 2].map(|index| (orders(index), Ok(90))).into()));
+    observation.served.insert(
+        BrokerId(1),
+        Ok([0, 2].map(|index| (orders(index), Ok(90))).into()),
+    );
 }
 
 #[test]
@@ -41,7 +50,8 @@ fn a_shared_address_is_found_before_any_partition_depends_on_it() {
             },
             Cause::OutOfReachFromHere,
             &[1, 3],
-            "Brokers 1 and 3 advertise the same address, b1:9092. Clients reach only broker 1 there.",
+            "Brokers 1 and 3 advertise the same address, b1:9092. Clients reach only broker 1 \
+             there.",
         ),
         (
             "in two spellings, and without any leader",
@@ -52,7 +62,8 @@ fn a_shared_address_is_found_before_any_partition_depends_on_it() {
             },
             Cause::OutOfReachFromHere,
             &[1, 3],
-            "the same address, 127.0.0.1:9092 and LocalHost:9092. Clients reach at most one of the 2 brokers there.",
+            "the same address, 127.0.0.1:9092 and LocalHost:9092. Clients reach at most one of \
+             the 2 brokers there.",
         ),
     ]);
 }
@@ -65,11 +76,24 @@ fn the_partitions_of_the_hidden_broker_are_blamed_on_the_address() {
         share(&mut observation);
         reject(&mut observation, 3, 2, code);
         let diagnosis = diagnose(&observation);
-        let [finding] = &diagnosis.findings[..] else { panic!("{diagnosis:#?}") };
-        assert_eq!((finding.cause, &finding.partitions), (Cause::OutOfReachFromHere, &vec![orders(2)]));
-        assert!(finding.next.starts_with("Check advertised.listeners of broker 3:"), "{finding:#?}");
+        let [finding] = &diagnosis.findings[..] else {
+            panic!("{diagnosis:#?}")
+        };
+        assert_eq!(
+            (finding.cause, &finding.partitions),
+            (Cause::OutOfReachFromHere, &vec![orders(2)])
+        );
+        assert!(
+            finding
+                .next
+                .starts_with("Check advertised.listeners of broker 3:"),
+            "{finding:#?}"
+        );
         let snapshot = ClusterSnapshot::of(&observation, &diagnosis);
-        assert_eq!(Vec::from_iter(snapshot.nodes.iter().map(|node| node.answers)), [None, Some(true), None]);
+        assert_eq!(
+            Vec::from_iter(snapshot.nodes.iter().map(|node| node.answers)),
+            [None, Some(true), None]
+        );
         assert!(snapshot.addresses.is_empty(), "{:?}", snapshot.addresses);
     }
 }
@@ -83,16 +107,34 @@ fn a_gateway_that_serves_every_leader_at_one_address_is_healthy() {
 #[test]
 fn a_fenced_broker_does_not_respond_through_the_broker_that_has_its_address_now() {
     let mut observation = healthy();
-    for cluster in observation.responses.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
-        cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(1), rack: None, is_fenced: true });
+    for cluster in observation
+        .responses
+        .iter_mut()
+        .filter_map(|responses| responses.cluster.as_mut().ok())
+    {
+        cluster.brokers.push(BrokerView {
+            id: BrokerId(4),
+            listener: address(1),
+            rack: None,
+            is_fenced: true,
+        });
     }
     let diagnosis = diagnose(&observation);
     assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
     let nodes = ClusterSnapshot::of(&observation, &diagnosis).nodes;
     assert_eq!((nodes[0].answers, nodes[3].answers), (Some(true), None));
-    assert_eq!(nodes[0].listed_by, [1, 2, 3].map(|id| Responder::Node(BrokerId(id))));
+    assert_eq!(
+        nodes[0].listed_by,
+        [1, 2, 3].map(|id| Responder::Node(BrokerId(id)))
+    );
 
-    edit(&mut observation, &[1, 2, 3], 0, |p| p.replicas.push(BrokerId(4)));
+    edit(&mut observation, &[1, 2, 3], 0, |p| {
+        p.replicas.push(BrokerId(4))
+    });
     let sentence = diagnose(&observation).sentence;
-    assert!(sentence.starts_with("Broker 4 is down (its address b1:9092 now belongs to broker 1, fenced)"), "{sentence}");
+    assert!(
+        sentence
+            .starts_with("Broker 4 is down (its address b1:9092 now belongs to broker 1, fenced)"),
+        "{sentence}"
+    );
 }

@@ -12,12 +12,21 @@ use crate::record::layer_events::Layer;
 #[test]
 fn a_healthy_cluster_points_to_the_client() {
     let diagnosis = diagnose(&healthy());
-    assert_eq!((diagnosis.outcome, diagnosis.layer()), (Outcome::Healthy, None), "{:#?}", diagnosis.findings);
+    assert_eq!(
+        (diagnosis.outcome, diagnosis.layer()),
+        (Outcome::Healthy, None),
+        "{:#?}",
+        diagnosis.findings
+    );
     assert_eq!(
         diagnosis.sentence,
-        "Metadata is consistent on brokers 1, 2 and 3, controller 1 is active, and leaders are serving 3 partitions in 1 topic."
+        "Metadata is consistent on brokers 1, 2 and 3, controller 1 is active, and leaders are \
+         serving 3 partitions in 1 topic."
     );
-    assert!(diagnosis.next.contains("on the client's host") && diagnosis.unknown.is_empty(), "{diagnosis:#?}");
+    assert!(
+        diagnosis.next.contains("on the client's host") && diagnosis.unknown.is_empty(),
+        "{diagnosis:#?}"
+    );
 }
 
 #[test]
@@ -31,16 +40,24 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             },
             Cause::Undetected,
             &[3],
-            "Broker 3 is not responding (timed out at b3:9092, last fetch 4.2 s ago at offset 492, lag 8). Clients are still routed to it",
+            "Broker 3 is not responding (timed out at b3:9092, last fetch 4.2 s ago at offset \
+             492, lag 8). Clients are still routed to it",
         ),
         (
             "its advertised address is out of reach from here",
             |s| time_out(s, &[3]),
             Cause::OutOfReachFromHere,
             &[3],
-            "Broker 3 is unreachable from this host (timed out at b3:9092, last fetch 0.3 s ago at offset 500)",
+            "Broker 3 is unreachable from this host (timed out at b3:9092, last fetch 0.3 s ago \
+             at offset 500)",
         ),
-        ("down, and noticed", |s| lose_third(s, 60_000), Cause::Down, &[3], "Broker 3 is down (timed out at b3:9092, fenced)"),
+        (
+            "down, and noticed",
+            |s| lose_third(s, 60_000),
+            Cause::Down,
+            &[3],
+            "Broker 3 is down (timed out at b3:9092, fenced)",
+        ),
         (
             "down, and noticed, before Kafka 4.0",
             |s| {
@@ -50,7 +67,8 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             },
             Cause::Down,
             &[3],
-            "Broker 3 is either down or running but fenced (no broker lists it); the cluster is operating without it.",
+            "Broker 3 is either down or running but fenced (no broker lists it); the cluster is \
+             operating without it.",
         ),
         (
             "it responds, and its link to the controller is cut",
@@ -61,23 +79,39 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             },
             Cause::NotFetching,
             &[3],
-            "Broker 3 no longer fetches the metadata log (last fetch 12 s ago at offset 476, lag 24, fenced)",
+            "Broker 3 no longer fetches the metadata log (last fetch 12 s ago at offset 476, lag \
+             24, fenced)",
         ),
         (
             "the active controller of a new epoch has never heard of it",
-            |s| edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3))),
+            |s| {
+                edit_quorum(s, |quorum| {
+                    quorum.voters.retain(|voter| voter.id != BrokerId(3))
+                })
+            },
             Cause::NotFetching,
             &[3],
             "the active controller has received no fetch from it",
         ),
         (
             "it fetches, but does not keep up",
-            |s| edit_quorum(s, |quorum| quorum.voters[2].last_caught_up_ms = Some(NOW_MS - 11_000)),
+            |s| {
+                edit_quorum(s, |quorum| {
+                    quorum.voters[2].last_caught_up_ms = Some(NOW_MS - 11_000)
+                })
+            },
             Cause::Lagging,
             &[3],
-            "Broker 3 is fetching the metadata log but lagging (last fetch 0.3 s ago at offset 500, last caught up 11 s ago)",
+            "Broker 3 is fetching the metadata log but lagging (last fetch 0.3 s ago at offset \
+             500, last caught up 11 s ago)",
         ),
-        ("fenced, though it is up", |s| fence(s, &[1, 2, 3], 3), Cause::Fenced, &[3], "Broker 3 is running but fenced"),
+        (
+            "fenced, though it is up",
+            |s| fence(s, &[1, 2, 3], 3),
+            Cause::Fenced,
+            &[3],
+            "Broker 3 is running but fenced",
+        ),
         (
             "only its own requests do not reach the controller",
             |s| no_quorum(s, &[3], FailureKind::Silent),
@@ -93,7 +127,8 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             },
             Cause::Undetected,
             &[2, 3],
-            "Brokers 2 and 3 are not responding (2: timed out at b2:9092, the active controller has received no fetch from it; 3:",
+            "Brokers 2 and 3 are not responding (2: timed out at b2:9092, the active controller \
+             has received no fetch from it; 3:",
         ),
     ]);
 }
@@ -127,7 +162,15 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
         ),
         (
             "another cluster",
-            |s| extra_bootstrap(s, Ok(View { cluster_id: Some("test".into()), ..View::default() })),
+            |s| {
+                extra_bootstrap(
+                    s,
+                    Ok(View {
+                        cluster_id: Some("test".into()),
+                        ..View::default()
+                    }),
+                )
+            },
             Cause::TwoClusters,
             &[],
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
@@ -146,10 +189,19 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
 fn a_failed_query_makes_the_outcome_unknown() {
     type Unknown = (&'static str, fn(&mut TraceRound), &'static str);
     let rows: [Unknown; 5] = [
-        ("is not authorized", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied), "the metadata quorum (Denied)"),
+        (
+            "is not authorized",
+            |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied),
+            "the metadata quorum (Denied)",
+        ),
         (
             "a leader does not say",
-            |s| drop(s.served.insert(BrokerId(2), Err(failure(FailureKind::Silent)))),
+            |s| {
+                drop(
+                    s.served
+                        .insert(BrokerId(2), Err(failure(FailureKind::Silent))),
+                )
+            },
             "whether broker 2 serves the partitions it leads",
         ),
         (
@@ -157,13 +209,28 @@ fn a_failed_query_makes_the_outcome_unknown() {
             |s| drop(s.served.insert(BrokerId(2), Ok([].into()))),
             "the availability of 1 partition (missing from the leaders' responses)",
         ),
-        ("too many partitions", |s| s.partitions_left_out = 12_000, "the availability of 12,000 partitions (query limit exceeded)"),
-        ("too many brokers", |s| s.brokers_left_out = 3, "3 brokers (query limit exceeded)"),
+        (
+            "too many partitions",
+            |s| s.partitions_left_out = 12_000,
+            "the availability of 12,000 partitions (query limit exceeded)",
+        ),
+        (
+            "too many brokers",
+            |s| s.brokers_left_out = 3,
+            "3 brokers (query limit exceeded)",
+        ),
     ];
     for (name, inject, text) in rows {
         let diagnosis = diagnosed(inject);
-        assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Unknown, 0), "{name}: {diagnosis:#?}");
-        assert!(diagnosis.sentence.contains(text) && diagnosis.unknown[0].contains(text), "{name}: {diagnosis:#?}");
+        assert_eq!(
+            (diagnosis.outcome, diagnosis.findings.len()),
+            (Outcome::Unknown, 0),
+            "{name}: {diagnosis:#?}"
+        );
+        assert!(
+            diagnosis.sentence.contains(text) && diagnosis.unknown[0].contains(text),
+            "{name}: {diagnosis:#?}"
+        );
     }
     // A broker beyond the query limit is unknown, whether or not it is fenced.
     let fenced = diagnosed(|s| {
@@ -171,25 +238,43 @@ fn a_failed_query_makes_the_outcome_unknown() {
         for index in 0..3 {
             edit(s, &[1, 2, 3], index, |p| p.leader = Some(BrokerId(1)));
         }
-        s.served = [(BrokerId(1), Ok([0, 1, 2].map(|index| (orders(index), Ok(90))).into()))].into();
+        s.served = [(
+            BrokerId(1),
+            Ok([0, 1, 2].map(|index| (orders(index), Ok(90))).into()),
+        )]
+        .into();
         s.responses.pop();
         s.brokers_left_out = 1;
     });
-    assert_eq!((fenced.outcome, fenced.findings.len()), (Outcome::Unknown, 0), "{fenced:#?}");
+    assert_eq!(
+        (fenced.outcome, fenced.findings.len()),
+        (Outcome::Unknown, 0),
+        "{fenced:#?}"
+    );
     assert_eq!(fenced.unknown, ["1 broker (query limit exceeded)"]);
     let bound = diagnosed(|s| {
         edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
         s.topics_left_out = 7;
     });
-    assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
+    assert_eq!(
+        bound.unknown,
+        ["eligible leader replicas of 7 topics (query limit exceeded)"]
+    );
     // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
         for responses in &mut s.responses {
             responses.cluster.as_mut().unwrap().includes_fenced = false;
         }
-        s.eligible = Err(ProbeFailure { why: FailureKind::Unsupported, detail: "too old".into() });
+        s.eligible = Err(ProbeFailure {
+            why: FailureKind::Unsupported,
+            detail: "too old".into(),
+        });
     });
-    assert_eq!((diagnosis.outcome, diagnosis.unknown.len()), (Outcome::Healthy, 2), "{diagnosis:#?}");
+    assert_eq!(
+        (diagnosis.outcome, diagnosis.unknown.len()),
+        (Outcome::Healthy, 2),
+        "{diagnosis:#?}"
+    );
 }
 
 #[test]
@@ -208,8 +293,19 @@ fn the_root_cause_comes_first_and_other_findings_follow() {
         });
         s.served.remove(&BrokerId(3));
     });
-    let causes: Vec<Cause> = diagnosis.findings.iter().map(|finding| finding.cause).collect();
-    assert_eq!(causes, [Cause::NoLeader(NoLeader::IsrDown), Cause::Down, Cause::OutOfSync]);
+    let causes: Vec<Cause> = diagnosis
+        .findings
+        .iter()
+        .map(|finding| finding.cause)
+        .collect();
+    assert_eq!(
+        causes,
+        [
+            Cause::NoLeader(NoLeader::IsrDown),
+            Cause::Down,
+            Cause::OutOfSync
+        ]
+    );
     assert_eq!(diagnosis.layer(), Some(Layer::Committed));
 }
 
@@ -257,8 +353,16 @@ fn every_cause_is_documented() {
     ];
     let page = include_str!("../../../../docs/reference/trace.md");
     for cause in all {
-        let row = page.lines().find(|line| line.starts_with('|') && line.contains(&format!("`{}`", cause.name())));
-        let layer = cause.layer().map_or_else(|| "| |".to_owned(), |layer| format!("| `{}` |", layer.name()));
-        assert!(row.is_some_and(|row| row.contains(&layer)), "{cause:?} in {layer}: {row:?}");
+        let row = page
+            .lines()
+            .find(|line| line.starts_with('|') && line.contains(&format!("`{}`", cause.name())));
+        let layer = cause.layer().map_or_else(
+            || "| |".to_owned(),
+            |layer| format!("| `{}` |", layer.name()),
+        );
+        assert!(
+            row.is_some_and(|row| row.contains(&layer)),
+            "{cause:?} in {layer}: {row:?}"
+        );
     }
 }

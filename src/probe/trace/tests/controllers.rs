@@ -37,7 +37,8 @@ fn controllers_that_cannot_commit_are_diagnosed() {
             },
             Cause::NoMajority,
             &[2, 3],
-            "Controller 1 is active in epoch 7 but has lost its majority: the quorum is down to 1 of 3 voters",
+            "Controller 1 is active in epoch 7 but has lost its majority: the quorum is down to 1 \
+             of 3 voters",
         ),
         (
             "a dedicated controller is down",
@@ -49,39 +50,69 @@ fn controllers_that_cannot_commit_are_diagnosed() {
             },
             Cause::VoterDown,
             &[12],
-            "Controller 12 is not fetching from active controller 1; the quorum still has a majority and can lose 0 more.",
+            "Controller 12 is not fetching from active controller 1; the quorum still has a \
+             majority and can lose 0 more.",
         ),
     ]);
     let diagnosis = diagnosed(|s| {
         no_quorum(s, &[1, 2, 3], FailureKind::Silent);
         s.controllers = vec![
-            (controller(1), Err(failure(FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)))),
+            (
+                controller(1),
+                Err(failure(FailureKind::Refused(
+                    ErrorCode::NOT_LEADER_OR_FOLLOWER,
+                ))),
+            ),
             (controller(2), Err(failure(FailureKind::Silent))),
             (controller(3), Err(failure(FailureKind::Unreachable))),
         ];
     });
-    let text = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection failed) did not respond";
+    let text = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection \
+                failed) did not respond";
     assert!(diagnosis.sentence.contains(text), "{}", diagnosis.sentence);
 }
 
 #[test]
 fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
     let rows = [
-        (FailureKind::Denied, "Check connectivity from broker 3 to the active controller"),
-        (FailureKind::Malformed, "Use --controller to find out whether a controller is active"),
+        (
+            FailureKind::Denied,
+            "Check connectivity from broker 3 to the active controller",
+        ),
+        (
+            FailureKind::Malformed,
+            "Use --controller to find out whether a controller is active",
+        ),
     ];
     for (others, next) in rows {
         let diagnosis = diagnosed(|s| {
             no_quorum(s, &[1, 2], others);
             no_quorum(s, &[3], FailureKind::Silent);
         });
-        assert_eq!((diagnosis.findings.len(), diagnosis.findings[0].cause), (1, Cause::ControllerOutOfReach), "{diagnosis:#?}");
+        assert_eq!(
+            (diagnosis.findings.len(), diagnosis.findings[0].cause),
+            (1, Cause::ControllerOutOfReach),
+            "{diagnosis:#?}"
+        );
         assert_eq!(diagnosis.findings[0].nodes, ids(&[3]));
-        assert_eq!(diagnosis.sentence, "Broker 3 cannot forward requests to an active controller (Silent).");
+        assert_eq!(
+            diagnosis.sentence,
+            "Broker 3 cannot forward requests to an active controller (Silent)."
+        );
         assert!(diagnosis.next.contains(next), "{}", diagnosis.next);
-        assert!(diagnosis.unknown[0].contains("the metadata quorum"), "{diagnosis:#?}");
+        assert!(
+            diagnosis.unknown[0].contains("the metadata quorum"),
+            "{diagnosis:#?}"
+        );
     }
-    let inactive = || vec![(HostPort::new("c", 1), Err(failure(FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER))))];
+    let inactive = || {
+        vec![(
+            HostPort::new("c", 1),
+            Err(failure(FailureKind::Refused(
+                ErrorCode::NOT_LEADER_OR_FOLLOWER,
+            ))),
+        )]
+    };
     let first = |others: FailureKind, third: FailureKind| {
         let diagnosis = diagnosed(|s| {
             no_quorum(s, &[1, 2], others);
@@ -90,13 +121,21 @@ fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
         });
         diagnosis.findings.first().map(|finding| finding.cause)
     };
-    assert_eq!(first(FailureKind::Malformed, FailureKind::Silent), Some(Cause::NoActiveController), "a controller confirms it");
+    assert_eq!(
+        first(FailureKind::Malformed, FailureKind::Silent),
+        Some(Cause::NoActiveController),
+        "a controller confirms it"
+    );
     assert_eq!(
         first(FailureKind::Denied, FailureKind::Silent),
         Some(Cause::ControllerOutOfReach),
         "the others have reached one, which denied"
     );
-    assert_eq!(first(FailureKind::Malformed, FailureKind::Malformed), None, "this one is not active; perhaps another is");
+    assert_eq!(
+        first(FailureKind::Malformed, FailureKind::Malformed),
+        None,
+        "this one is not active; perhaps another is"
+    );
 }
 
 #[test]
@@ -104,22 +143,55 @@ fn several_inactive_controllers_are_conclusive_without_a_broker() {
     let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut TraceRound)| {
         diagnosed(|s| {
             brokers(s);
-            let why = |port| if port <= not_active { FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { FailureKind::Silent };
-            s.controllers = (1..=not_active + silent).map(|port| (HostPort::new("c", port), Err(failure(why(port))))).collect();
+            let why = |port| {
+                if port <= not_active {
+                    FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+                } else {
+                    FailureKind::Silent
+                }
+            };
+            s.controllers = (1..=not_active + silent)
+                .map(|port| (HostPort::new("c", port), Err(failure(why(port)))))
+                .collect();
         })
     };
-    let causes = |diagnosis: Diagnosis| diagnosis.findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>();
+    let causes = |diagnosis: Diagnosis| {
+        diagnosis
+            .findings
+            .into_iter()
+            .map(|finding| finding.cause)
+            .collect::<Vec<_>>()
+    };
     let all_silent: fn(&mut TraceRound) = |s| time_out(s, &[1, 2, 3]);
-    assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NoResponse, Cause::NoActiveController]);
-    assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NoResponse], "another may be active");
-    assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NoResponse], "the silent one may be active");
-    assert_eq!(causes(diagnosed(3, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied))), [], "brokers have reached one, which denied");
+    assert_eq!(
+        causes(diagnosed(3, 0, all_silent)),
+        [Cause::NoResponse, Cause::NoActiveController]
+    );
+    assert_eq!(
+        causes(diagnosed(1, 0, all_silent)),
+        [Cause::NoResponse],
+        "another may be active"
+    );
+    assert_eq!(
+        causes(diagnosed(2, 1, all_silent)),
+        [Cause::NoResponse],
+        "the silent one may be active"
+    );
+    assert_eq!(
+        causes(diagnosed(3, 0, |s| no_quorum(
+            s,
+            &[1, 2, 3],
+            FailureKind::Denied
+        ))),
+        [],
+        "brokers have reached one, which denied"
+    );
 
     let inconclusive = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Malformed));
     assert_eq!(
         inconclusive.sentence,
-        "None of the specified controllers is active: 2 controllers reported that they are not active. Unless another controller is \
-         active, cluster metadata cannot change."
+        "None of the specified controllers is active: 2 controllers reported that they are not \
+         active. Unless another controller is active, cluster metadata cannot change."
     );
 }
 

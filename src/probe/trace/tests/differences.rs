@@ -45,7 +45,8 @@ fn every_kind_of_change_has_its_line() {
         (
             |s| lose_third(s, 20_000),
             &[
-                "node 3: responds yes -> timed out, fenced no -> yes, fetching the metadata log yes -> no",
+                "node 3: responds yes -> timed out, fenced no -> yes, fetching the metadata log \
+                 yes -> no",
                 "brokers 1 and 2 report brokers 1,2,3 -> 1,2",
             ],
         ),
@@ -58,13 +59,21 @@ fn every_kind_of_change_has_its_line() {
                     p.offline = ids(&[1]);
                 });
             },
-            &["brokers 1 and 3 report orders/0: leader 1 in epoch 4, ISR 1,2,3, offline none -> leader 2 in epoch 5, ISR 2,3, offline 1"],
+            &[
+                "brokers 1 and 3 report orders/0: leader 1 in epoch 4, ISR 1,2,3, offline none -> \
+                 leader 2 in epoch 5, ISR 2,3, offline 1",
+            ],
         ),
-        (|s| view_of(s, 2).topics.clear(), &["broker 2 reports orders: deleted"]),
+        (
+            |s| view_of(s, 2).topics.clear(),
+            &["broker 2 reports orders: deleted"],
+        ),
         (
             |s| {
                 for id in [1, 2, 3] {
-                    view_of(s, id).topics.push(topic("payments", vec![partition(0)]).into());
+                    view_of(s, id)
+                        .topics
+                        .push(topic("payments", vec![partition(0)]).into());
                 }
             },
             &["brokers 1, 2 and 3 report payments: created with 1 partition"],
@@ -72,12 +81,16 @@ fn every_kind_of_change_has_its_line() {
         (
             |s| {
                 for id in [1, 2] {
-                    view_of(s, id).topics = vec![topic("orders", [0, 1, 2, 3].map(partition).to_vec()).into()];
+                    view_of(s, id).topics =
+                        vec![topic("orders", [0, 1, 2, 3].map(partition).to_vec()).into()];
                 }
             },
             &["brokers 1 and 2 report orders: partitions 3 -> 4"],
         ),
-        (|s| reject(s, 1, 0, 75), &["orders/0: broker 1 returns UNKNOWN_LEADER_EPOCH (75)"]),
+        (
+            |s| reject(s, 1, 0, 75),
+            &["orders/0: broker 1 returns UNKNOWN_LEADER_EPOCH (75)"],
+        ),
     ];
     for (inject, expected) in rows {
         assert_eq!(lines(inject), expected);
@@ -88,10 +101,17 @@ fn every_kind_of_change_has_its_line() {
 fn the_end_of_an_error_is_reported_only_if_the_leader_serves() {
     let mut rejected = healthy();
     reject(&mut rejected, 1, 0, 6);
-    assert_eq!(between(&rejected, &healthy()), ["orders/0: available again"]);
+    assert_eq!(
+        between(&rejected, &healthy()),
+        ["orders/0: available again"]
+    );
     let mut silent = healthy();
     time_out(&mut silent, &[1]);
-    assert!(!between(&rejected, &silent).iter().any(|line| line.contains("available")));
+    assert!(
+        !between(&rejected, &silent)
+            .iter()
+            .any(|line| line.contains("available"))
+    );
 }
 
 #[test]
@@ -104,9 +124,22 @@ fn offsets_and_ages_are_not_changes_and_the_diagnosis_is_reported_once() {
         edit_quorum(observation, |quorum| quorum.high_watermark += ms);
     }
     assert_ne!(diagnose(&early).sentence, diagnose(&late).sentence);
-    assert_eq!(changes((&early, &diagnose(&early)), (&late, &diagnose(&late))), []);
-    let found = changes((&healthy(), &diagnose(&healthy())), (&early, &diagnose(&early)));
-    assert!(found.last().unwrap().text.starts_with("now: Broker 3 is not responding"), "{found:?}");
+    assert_eq!(
+        changes((&early, &diagnose(&early)), (&late, &diagnose(&late))),
+        []
+    );
+    let found = changes(
+        (&healthy(), &diagnose(&healthy())),
+        (&early, &diagnose(&early)),
+    );
+    assert!(
+        found
+            .last()
+            .unwrap()
+            .text
+            .starts_with("now: Broker 3 is not responding"),
+        "{found:?}"
+    );
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! An observation of a healthy cluster, and helpers that inject faults into it.
 //!
-//! Three combined nodes at `b1:9092` to `b3:9092`; the topic `orders` with three replicas and three partitions, partition N led by node N + 1 in epoch 4.
-//! The active controller is node 1 in epoch 7, its log ends at 500.
+//! Three combined nodes at `b1:9092` to `b3:9092`; the topic `orders` with three replicas and three
+//! partitions, partition N led by node N + 1 in epoch 4. The active controller is node 1 in epoch
+//! 7, its log ends at 500.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,12 +10,16 @@ use std::time::Duration;
 
 pub(crate) use crate::ids::orders;
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicId};
-use crate::kafka::admin::{BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, PartitionView, QuorumView, ReplicaView, TopicView};
+use crate::kafka::admin::{
+    BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, PartitionView, QuorumView,
+    ReplicaView, TopicView,
+};
 use crate::kafka::raft::image::Image;
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
 use crate::kafka::raft::sample;
 use crate::probe::trace::observation::{
-    AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult, TraceRound, View,
+    AddressResponses, ControllerLog, FailureKind, HighWatermarks, ProbeFailure, ProbeResult,
+    TraceRound, View,
 };
 pub(crate) use crate::record::sample::layers::nodes as ids;
 
@@ -26,24 +31,46 @@ pub(crate) fn address(id: i32) -> HostPort {
 }
 
 pub(crate) fn failure(why: FailureKind) -> ProbeFailure {
-    ProbeFailure { why, detail: format!("{why:?}") }
+    ProbeFailure {
+        why,
+        detail: format!("{why:?}"),
+    }
 }
 
 pub(crate) fn partition(index: i32) -> PartitionView {
-    PartitionView { leader: Some(BrokerId(index + 1)), ..PartitionView::sample(index, Some(4), &[1, 2, 3], &[1, 2, 3]) }
+    PartitionView {
+        leader: Some(BrokerId(index + 1)),
+        ..PartitionView::sample(index, Some(4), &[1, 2, 3], &[1, 2, 3])
+    }
 }
 
 pub(crate) fn topic(name: &str, partitions: Vec<PartitionView>) -> TopicView {
-    TopicView { name: name.into(), id: Some(TopicId(uuid::Uuid::from_u128(7))), is_internal: false, error: None, partitions }
+    TopicView {
+        name: name.into(),
+        id: Some(TopicId(uuid::Uuid::from_u128(7))),
+        is_internal: false,
+        error: None,
+        partitions,
+    }
 }
 
 fn broker(id: i32) -> BrokerView {
-    BrokerView { id: BrokerId(id), listener: address(id), rack: None, is_fenced: false }
+    BrokerView {
+        id: BrokerId(id),
+        listener: address(id),
+        rack: None,
+        is_fenced: false,
+    }
 }
 
 pub(crate) fn replica(id: i32) -> ReplicaView {
     let ms = Some(if id == 1 { NOW_MS } else { NOW_MS - 300 });
-    ReplicaView { id: BrokerId(id), log_end_offset: Some(500), last_fetch_ms: ms, last_caught_up_ms: ms }
+    ReplicaView {
+        id: BrokerId(id),
+        log_end_offset: Some(500),
+        last_fetch_ms: ms,
+        last_caught_up_ms: ms,
+    }
 }
 
 fn quorum() -> QuorumView {
@@ -73,7 +100,12 @@ pub(crate) fn healthy() -> TraceRound {
         }),
         quorum: Ok(quorum()),
     };
-    let served = |id| (BrokerId(id), Ok(HighWatermarks::from([(orders(id - 1), Ok(90))])));
+    let served = |id| {
+        (
+            BrokerId(id),
+            Ok(HighWatermarks::from([(orders(id - 1), Ok(90))])),
+        )
+    };
     TraceRound {
         scope: super::super::Scope::default(),
         ended_at: Duration::from_secs(1_800_000_000),
@@ -93,7 +125,11 @@ pub(crate) fn healthy() -> TraceRound {
 }
 
 fn responses(observation: &mut TraceRound, id: i32) -> &mut AddressResponses {
-    observation.responses.iter_mut().find(|responses| responses.address == address(id)).unwrap()
+    observation
+        .responses
+        .iter_mut()
+        .find(|responses| responses.address == address(id))
+        .unwrap()
 }
 
 pub(crate) fn time_out(observation: &mut TraceRound, nodes: &[i32]) {
@@ -113,7 +149,12 @@ pub(crate) fn view_of(observation: &mut TraceRound, id: i32) -> &mut View {
 }
 
 /// Changes a partition of `orders` in these brokers' Metadata.
-pub(crate) fn edit(observation: &mut TraceRound, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
+pub(crate) fn edit(
+    observation: &mut TraceRound,
+    reported_by: &[i32],
+    index: usize,
+    change: impl Fn(&mut PartitionView),
+) {
     for id in reported_by {
         change(&mut Arc::make_mut(&mut view_of(observation, *id).topics[0]).partitions[index]);
     }
@@ -134,9 +175,17 @@ pub(crate) fn report_old_topic(observation: &mut TraceRound, reported_by: &[i32]
 pub(crate) fn fence(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
-        responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
+        responses
+            .view
+            .as_mut()
+            .unwrap()
+            .brokers
+            .retain(|broker| broker.id != BrokerId(node));
         let registered = &mut responses.cluster.as_mut().unwrap().brokers;
-        for broker in registered.iter_mut().filter(|broker| broker.id == BrokerId(node)) {
+        for broker in registered
+            .iter_mut()
+            .filter(|broker| broker.id == BrokerId(node))
+        {
             broker.is_fenced = true;
         }
     }
@@ -153,23 +202,40 @@ pub(crate) fn lose_third(observation: &mut TraceRound, fetched_ms_ago: i64) {
 pub(crate) fn unlist(observation: &mut TraceRound, by: &[i32], node: i32) {
     for id in by {
         let responses = responses(observation, *id);
-        responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
+        responses
+            .view
+            .as_mut()
+            .unwrap()
+            .brokers
+            .retain(|broker| broker.id != BrokerId(node));
     }
-    for cluster in observation.responses.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
+    for cluster in observation
+        .responses
+        .iter_mut()
+        .filter_map(|responses| responses.cluster.as_mut().ok())
+    {
         cluster.includes_fenced = false;
         cluster.brokers.retain(|broker| broker.id != BrokerId(node));
     }
 }
 
 pub(crate) fn edit_quorum(observation: &mut TraceRound, change: impl Fn(&mut QuorumView)) {
-    for item in observation.responses.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()) {
+    for item in observation
+        .responses
+        .iter_mut()
+        .filter_map(|responses| responses.quorum.as_mut().ok())
+    {
         change(item);
     }
 }
 
 pub(crate) fn last_fetch(observation: &mut TraceRound, node: i32, ms_ago: i64) {
     edit_quorum(observation, |quorum| {
-        for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
+        for voter in quorum
+            .voters
+            .iter_mut()
+            .filter(|voter| voter.id == BrokerId(node))
+        {
             voter.last_fetch_ms = Some(NOW_MS - ms_ago);
             voter.last_caught_up_ms = Some(NOW_MS - ms_ago);
             voter.log_end_offset = Some(500 - ms_ago / 500);
@@ -184,12 +250,19 @@ pub(crate) fn no_quorum(observation: &mut TraceRound, nodes: &[i32], why: Failur
 }
 
 pub(crate) fn reject(observation: &mut TraceRound, leader: i32, index: i32, code: i16) {
-    let served: &mut ProbeResult<HighWatermarks> = observation.served.get_mut(&BrokerId(leader)).unwrap();
-    served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
+    let served: &mut ProbeResult<HighWatermarks> =
+        observation.served.get_mut(&BrokerId(leader)).unwrap();
+    served
+        .as_mut()
+        .unwrap()
+        .insert(orders(index), Err(ErrorCode(code)));
 }
 
 pub(crate) fn eligible(observation: &mut TraceRound, index: i32, elr: &[i32]) {
-    let replicas = EligibleReplicas { elr: ids(elr), last_known: vec![] };
+    let replicas = EligibleReplicas {
+        elr: ids(elr),
+        last_known: vec![],
+    };
     observation.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
@@ -198,7 +271,11 @@ pub(crate) fn scope_to(observation: &mut TraceRound, name: &str, error: Option<E
     observation.scope.topic = Some(name.into());
     let Some(code) = error else { return };
     for id in [1, 2, 3] {
-        view_of(observation, id).topics = vec![Arc::new(TopicView { error: Some(code), id: None, ..topic(name, vec![]) })];
+        view_of(observation, id).topics = vec![Arc::new(TopicView {
+            error: Some(code),
+            id: None,
+            ..topic(name, vec![])
+        })];
     }
 }
 
@@ -206,15 +283,25 @@ pub(crate) fn extra_bootstrap(observation: &mut TraceRound, view: ProbeResult<Vi
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
     observation.bootstrap.push(address.clone());
-    observation.responses.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
+    observation.responses.push(AddressResponses {
+        address,
+        view,
+        cluster: Err(skipped()),
+        quorum: Err(skipped()),
+    });
 }
 
-/// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
-/// lists it.
+/// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to
+/// `orders/0`. Node 3 is fenced if no broker lists it.
 pub(crate) fn logged(observation: &mut TraceRound, change: impl Fn(&mut PartitionRecord)) {
     let image = image(observation, change);
     observation.log_before = Some(Arc::clone(&image));
-    observation.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
+    observation.log = Ok(ControllerLog {
+        image,
+        offset: 499,
+        controller: BrokerId(1),
+        pending: 0,
+    });
 }
 
 /// Sets the metadata log as it was before the brokers were queried.
@@ -224,12 +311,23 @@ pub(crate) fn logged_before(observation: &mut TraceRound, change: impl Fn(&mut P
 
 fn image(observation: &TraceRound, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
     let topic_id = TopicId(uuid::Uuid::from_u128(7));
-    let is_listed = observation.views().any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
-    let mut records = vec![MetadataRecord::Topic { name: "orders".into(), id: topic_id }];
-    records.extend([1, 2, 3].map(|id| MetadataRecord::RegisterBroker(registration(id, id == 3 && !is_listed))));
+    let is_listed = observation
+        .views()
+        .any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
+    let mut records = vec![MetadataRecord::Topic {
+        name: "orders".into(),
+        id: topic_id,
+    }];
+    records.extend(
+        [1, 2, 3].map(|id| MetadataRecord::RegisterBroker(registration(id, id == 3 && !is_listed))),
+    );
     for index in [0, 1, 2] {
-        let mut record =
-            PartitionRecord { leader: BrokerId(index + 1), leader_epoch: 4, partition_epoch: 9, ..sample::partition_record(7, index) };
+        let mut record = PartitionRecord {
+            leader: BrokerId(index + 1),
+            leader_epoch: 4,
+            partition_epoch: 9,
+            ..sample::partition_record(7, index)
+        };
         if index == 0 {
             change(&mut record);
         }
@@ -244,9 +342,14 @@ fn image(observation: &TraceRound, change: impl Fn(&mut PartitionRecord)) -> Arc
 
 pub(crate) fn logged_broker(observation: &mut TraceRound, id: i32, is_fenced: bool) {
     let log = observation.log.as_mut().unwrap();
-    Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
+    Arc::make_mut(&mut log.image)
+        .replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced)))
+        .unwrap();
 }
 
 fn registration(id: i32, is_fenced: bool) -> BrokerRegistration {
-    BrokerRegistration { is_fenced, ..sample::registration(id, 10 + i64::from(id)) }
+    BrokerRegistration {
+        is_fenced,
+        ..sample::registration(id, 10 + i64::from(id))
+    }
 }

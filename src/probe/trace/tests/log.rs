@@ -20,9 +20,23 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
         });
     };
     let diagnosis = diagnosed(|s| adds_3(s, &[]));
-    assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Healthy, 0), "{diagnosis:#?}");
-    assert!(diagnosis.sentence.ends_with("serving 3 partitions in 1 topic; 1 partition is being reassigned."), "{}", diagnosis.sentence);
-    assert_eq!(diagnosed(|s| adds_3(s, &[3])).findings[0].cause, Cause::OutOfSync, "it is down");
+    assert_eq!(
+        (diagnosis.outcome, diagnosis.findings.len()),
+        (Outcome::Healthy, 0),
+        "{diagnosis:#?}"
+    );
+    assert!(
+        diagnosis
+            .sentence
+            .ends_with("serving 3 partitions in 1 topic; 1 partition is being reassigned."),
+        "{}",
+        diagnosis.sentence
+    );
+    assert_eq!(
+        diagnosed(|s| adds_3(s, &[3])).findings[0].cause,
+        Cause::OutOfSync,
+        "it is down"
+    );
 
     let ended = diagnosed(|s| {
         adds_3(s, &[]);
@@ -32,10 +46,20 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
             p.adding = ids(&[3]);
         });
     });
-    assert_eq!(ended.outcome, Outcome::Healthy, "it has ended since the brokers responded: {ended:#?}");
+    assert_eq!(
+        ended.outcome,
+        Outcome::Healthy,
+        "it has ended since the brokers responded: {ended:#?}"
+    );
 
     let unread = diagnosed(|s| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2])));
-    assert!(unread.next.contains("A reassignment may also be adding these replicas"), "{}", unread.next);
+    assert!(
+        unread
+            .next
+            .contains("A reassignment may also be adding these replicas"),
+        "{}",
+        unread.next
+    );
 }
 
 #[test]
@@ -51,10 +75,14 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                     p.isr = ids(&[2, 3]);
                 });
             },
-            "All brokers lag behind the metadata log for orders/0: the log has leader 2 in epoch 5, ISR 2,3; brokers report \
-             leader 1 in epoch 4, ISR 1,2,3.",
+            "All brokers lag behind the metadata log for orders/0: the log has leader 2 in epoch \
+             5, ISR 2,3; brokers report leader 1 in epoch 4, ISR 1,2,3.",
         ),
-        ("another ISR in the same epoch", |s| logged(s, |p| p.isr = ids(&[1, 2])), "the log has ISR 1,2; brokers report ISR 1,2,3"),
+        (
+            "another ISR in the same epoch",
+            |s| logged(s, |p| p.isr = ids(&[1, 2])),
+            "the log has ISR 1,2; brokers report ISR 1,2,3",
+        ),
         (
             "a created topic",
             |s| {
@@ -63,8 +91,8 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                     view_of(s, id).topics.clear();
                 }
             },
-            "All brokers lag behind the metadata log for orders/0 and 2 other partitions: for orders/0, the log has leader 1 \
-             in epoch 4; brokers report no such partition.",
+            "All brokers lag behind the metadata log for orders/0 and 2 other partitions: for \
+             orders/0, the log has leader 1 in epoch 4; brokers report no such partition.",
         ),
         (
             "the requested topic",
@@ -81,10 +109,15 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                 scope_to(s, "orders", None);
                 s.scope.partition = Some(PartitionIndex(2));
                 for id in [1, 2, 3] {
-                    drop(std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]).partitions.pop());
+                    drop(
+                        std::sync::Arc::make_mut(&mut view_of(s, id).topics[0])
+                            .partitions
+                            .pop(),
+                    );
                 }
             },
-            "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch 4; brokers report no such",
+            "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch \
+             4; brokers report no such",
         ),
         (
             "a recreated topic",
@@ -92,7 +125,8 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
                 logged(s, |_| {});
                 report_old_topic(s, &[1, 2, 3]);
             },
-            "orders/0 and 2 other partitions: for orders/0, the log has topic id 00000000-0000-0000-0000-000000000007",
+            "orders/0 and 2 other partitions: for orders/0, the log has topic id \
+             00000000-0000-0000-0000-000000000007",
         ),
     ];
     for (name, inject, text) in rows {
@@ -128,7 +162,10 @@ fn brokers_are_not_behind_while_records_are_pending() {
                 s.log.as_mut().unwrap().pending = pending;
                 change(s);
             });
-            diagnosis.findings.iter().any(|finding| finding.cause == Cause::BrokersBehind)
+            diagnosis
+                .findings
+                .iter()
+                .any(|finding| finding.cause == Cause::BrokersBehind)
         };
         assert_eq!([0, 1].map(is_behind), [true, false]);
     }
@@ -152,13 +189,24 @@ fn brokers_are_not_behind_a_change_during_the_round() {
             logged_before(s, |_| {});
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
-        assert_eq!(diagnosed(inject).findings[0].cause, Cause::BrokersBehind, "it was there before");
+        assert_eq!(
+            diagnosed(inject).findings[0].cause,
+            Cause::BrokersBehind,
+            "it was there before"
+        );
         let diagnosis = diagnosed(|s| {
             inject(s);
             s.log_before = None;
         });
-        assert_eq!(diagnosis.outcome, Outcome::Healthy, "the earlier state is unknown: {diagnosis:#?}");
-        assert_eq!(diagnosis.unknown, ["whether brokers lag behind the metadata log (it was read after they were queried)"]);
+        assert_eq!(
+            diagnosis.outcome,
+            Outcome::Healthy,
+            "the earlier state is unknown: {diagnosis:#?}"
+        );
+        assert_eq!(
+            diagnosis.unknown,
+            ["whether brokers lag behind the metadata log (it was read after they were queried)"]
+        );
     }
 }
 
@@ -168,7 +216,9 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
     let spare = |s: &mut TraceRound| {
         unlist(s, &[1, 2, 3], 3);
         s.responses.pop();
-        edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3)));
+        edit_quorum(s, |quorum| {
+            quorum.voters.retain(|voter| voter.id != BrokerId(3))
+        });
         for index in 0..3 {
             edit(s, &[1, 2], index, |p| {
                 p.leader = Some(BrokerId(1));
@@ -177,15 +227,29 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
             });
         }
     };
-    assert!(!diagnosed(spare).findings.iter().any(|finding| finding.nodes.contains(&BrokerId(3))), "no broker knows it");
+    assert!(
+        !diagnosed(spare)
+            .findings
+            .iter()
+            .any(|finding| finding.nodes.contains(&BrokerId(3))),
+        "no broker knows it"
+    );
     let diagnosis = diagnosed(|s| {
         spare(s);
         logged(s, |_| {});
         // Without --topic, it would be only a remark.
         s.scope.topic = Some("orders".into());
     });
-    let down = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();
-    assert_eq!(down.sentence, "Broker 3 is either down or running but fenced (fenced); the cluster is operating without it.");
+    let down = diagnosis
+        .findings
+        .iter()
+        .find(|finding| finding.cause == Cause::Down)
+        .unwrap();
+    assert_eq!(
+        down.sentence,
+        "Broker 3 is either down or running but fenced (fenced); the cluster is operating without \
+         it."
+    );
     assert_eq!(down.nodes, ids(&[3]));
 }
 
@@ -198,11 +262,27 @@ fn a_broker_found_only_in_the_metadata_log_is_unknown_unless_fenced() {
         })
     };
     let unfenced = diagnosed(false);
-    assert_eq!((unfenced.outcome, unfenced.findings.len()), (Outcome::Unknown, 0), "{unfenced:#?}");
-    assert_eq!(unfenced.unknown, ["broker 4 (found only in the metadata log)"]);
+    assert_eq!(
+        (unfenced.outcome, unfenced.findings.len()),
+        (Outcome::Unknown, 0),
+        "{unfenced:#?}"
+    );
+    assert_eq!(
+        unfenced.unknown,
+        ["broker 4 (found only in the metadata log)"]
+    );
     let fenced = diagnosed(true);
-    assert_eq!((fenced.outcome, fenced.unknown.len()), (Outcome::Healthy, 0), "{fenced:#?}");
-    assert!(fenced.sentence.contains("Registered but down, with no replicas: broker 4"), "{fenced:#?}");
+    assert_eq!(
+        (fenced.outcome, fenced.unknown.len()),
+        (Outcome::Healthy, 0),
+        "{fenced:#?}"
+    );
+    assert!(
+        fenced
+            .sentence
+            .contains("Registered but down, with no replicas: broker 4"),
+        "{fenced:#?}"
+    );
 }
 
 #[test]
@@ -220,8 +300,26 @@ fn the_metadata_log_supplies_fencing_and_eligible_replicas() {
             p.offline = ids(&[2]);
         });
     });
-    assert!(diagnosis.sentence.contains("ISR none, eligible 2"), "{}", diagnosis.sentence);
-    let fenced = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();
-    assert!(fenced.sentence.starts_with("Broker 3 is either down or running but fenced (fenced)"), "{}", fenced.sentence);
-    assert_eq!((fenced.nodes.as_slice(), diagnosis.unknown.len()), (&[BrokerId(3)][..], 0), "{diagnosis:#?}");
+    assert!(
+        diagnosis.sentence.contains("ISR none, eligible 2"),
+        "{}",
+        diagnosis.sentence
+    );
+    let fenced = diagnosis
+        .findings
+        .iter()
+        .find(|finding| finding.cause == Cause::Down)
+        .unwrap();
+    assert!(
+        fenced
+            .sentence
+            .starts_with("Broker 3 is either down or running but fenced (fenced)"),
+        "{}",
+        fenced.sentence
+    );
+    assert_eq!(
+        (fenced.nodes.as_slice(), diagnosis.unknown.len()),
+        (&[BrokerId(3)][..], 0),
+        "{diagnosis:#?}"
+    );
 }

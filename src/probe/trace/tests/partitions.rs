@@ -24,7 +24,8 @@ fn leaderless_partitions_are_diagnosed() {
             },
             Cause::NoLeader(NoLeader::AllReplicasDown),
             &[2],
-            "orders/0 has no leader: its only replica is down (replicas 2, offline 2, ISR 2, eligible unknown).",
+            "orders/0 has no leader: its only replica is down (replicas 2, offline 2, ISR 2, \
+             eligible unknown).",
         ),
         (
             "the leader has no such listener",
@@ -36,7 +37,8 @@ fn leaderless_partitions_are_diagnosed() {
             },
             Cause::ListenerNotFound,
             &[],
-            "orders/0 has a leader that does not advertise the listener used for this request (LISTENER_NOT_FOUND (72))",
+            "orders/0 has a leader that does not advertise the listener used for this request \
+             (LISTENER_NOT_FOUND (72))",
         ),
     ]);
 }
@@ -45,16 +47,42 @@ fn leaderless_partitions_are_diagnosed() {
 fn the_reason_for_a_missing_leader_depends_on_the_isr_and_the_elr() {
     use NoLeader::{AllReplicasDown, IsrDown, IsrEmpty, IsrEmptyElrUnknown, NotElected};
     /// The ISR, the offline replicas and the ELR if it is known; then the reason and its text.
-    type Row = (&'static [i32], &'static [i32], Option<&'static [i32]>, NoLeader, &'static str);
-    let no_elr = "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, offline 1, ISR none, eligible none)";
-    let unknown_elr = "the eligible leader replicas (ELR) could not be queried (replicas 1,2,3, offline 1, ISR none, eligible unknown)";
+    type Row = (
+        &'static [i32],
+        &'static [i32],
+        Option<&'static [i32]>,
+        NoLeader,
+        &'static str,
+    );
+    let no_elr = "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, \
+                  offline 1, ISR none, eligible none)";
+    let unknown_elr = "the eligible leader replicas (ELR) could not be queried (replicas 1,2,3, \
+                       offline 1, ISR none, eligible unknown)";
     let rows: [Row; 6] = [
-        (&[1], &[1, 2, 3], None, AllReplicasDown, "orders/0 has no leader: all replicas are down"),
+        (
+            &[1],
+            &[1, 2, 3],
+            None,
+            AllReplicasDown,
+            "orders/0 has no leader: all replicas are down",
+        ),
         (&[], &[1], Some(&[]), IsrEmpty, no_elr),
         (&[], &[1], None, IsrEmptyElrUnknown, unknown_elr),
-        (&[], &[1], Some(&[1]), IsrDown, "all eligible replicas are down, and the running replicas may lack committed records"),
+        (
+            &[],
+            &[1],
+            Some(&[1]),
+            IsrDown,
+            "all eligible replicas are down, and the running replicas may lack committed records",
+        ),
         (&[1], &[1], None, IsrDown, "ISR 1, eligible unknown"),
-        (&[2, 3], &[], None, NotElected, "an eligible replica is running but has not been elected"),
+        (
+            &[2, 3],
+            &[],
+            None,
+            NotElected,
+            "an eligible replica is running but has not been elected",
+        ),
     ];
     for (isr, offline, elr, why, text) in rows {
         let diagnosis = diagnosed(|s| {
@@ -81,12 +109,48 @@ fn leader_errors_are_diagnosed() {
             &[1],
             "broker 1 returns NOT_LEADER_OR_FOLLOWER (6) for leader epoch 4",
         ),
-        ("fenced epoch", |s| reject(s, 1, 0, 74), Cause::FencedEpoch, &[1], "Brokers report a stale leader epoch for orders/0"),
-        ("unknown epoch", |s| reject(s, 1, 0, 75), Cause::UnknownEpoch, &[1], "so it has not applied that epoch yet"),
-        ("storage error", |s| reject(s, 1, 0, 56), Cause::StorageError, &[1], "orders/0 is unavailable because of a disk failure"),
-        ("no listener there", |s| reject(s, 1, 0, 72), Cause::ListenerNotFound, &[1], "LISTENER_NOT_FOUND (72)"),
-        ("not committed yet", |s| reject(s, 1, 0, 78), Cause::NotYetServed, &[1], "high watermark has not caught up yet"),
-        ("another code", |s| reject(s, 1, 0, 3), Cause::Unserved(ErrorCode(3)), &[1], "returns UNKNOWN_TOPIC_OR_PARTITION (3)"),
+        (
+            "fenced epoch",
+            |s| reject(s, 1, 0, 74),
+            Cause::FencedEpoch,
+            &[1],
+            "Brokers report a stale leader epoch for orders/0",
+        ),
+        (
+            "unknown epoch",
+            |s| reject(s, 1, 0, 75),
+            Cause::UnknownEpoch,
+            &[1],
+            "so it has not applied that epoch yet",
+        ),
+        (
+            "storage error",
+            |s| reject(s, 1, 0, 56),
+            Cause::StorageError,
+            &[1],
+            "orders/0 is unavailable because of a disk failure",
+        ),
+        (
+            "no listener there",
+            |s| reject(s, 1, 0, 72),
+            Cause::ListenerNotFound,
+            &[1],
+            "LISTENER_NOT_FOUND (72)",
+        ),
+        (
+            "not committed yet",
+            |s| reject(s, 1, 0, 78),
+            Cause::NotYetServed,
+            &[1],
+            "high watermark has not caught up yet",
+        ),
+        (
+            "another code",
+            |s| reject(s, 1, 0, 3),
+            Cause::Unserved(ErrorCode(3)),
+            &[1],
+            "returns UNKNOWN_TOPIC_OR_PARTITION (3)",
+        ),
     ]);
 }
 
@@ -99,14 +163,26 @@ fn under_replicated_partitions_are_diagnosed() {
     };
     let diagnosis = diagnosed(out);
     let finding = &diagnosis.findings[0];
-    assert_eq!((finding.cause, &finding.nodes, finding.partition_count), (Cause::OutOfSync, &ids(&[3]), 3));
+    assert_eq!(
+        (finding.cause, &finding.nodes, finding.partition_count),
+        (Cause::OutOfSync, &ids(&[3]), 3)
+    );
     assert_eq!(finding.partitions, [0, 1, 2].map(orders));
-    assert_eq!(diagnosis.sentence, "orders/0 and 2 other partitions are under-replicated: for orders/0, replicas 1,2,3, ISR 1,2.");
+    assert_eq!(
+        diagnosis.sentence,
+        "orders/0 and 2 other partitions are under-replicated: for orders/0, replicas 1,2,3, ISR \
+         1,2."
+    );
 }
 
 #[test]
 fn brokers_that_disagree_are_diagnosed() {
-    type Row = (&'static str, fn(&mut TraceRound), &'static [i32], &'static str);
+    type Row = (
+        &'static str,
+        fn(&mut TraceRound),
+        &'static [i32],
+        &'static str,
+    );
     let rows: [Row; 6] = [
         (
             "one shows the leader before",
@@ -117,7 +193,8 @@ fn brokers_that_disagree_are_diagnosed() {
                 });
             },
             &[3],
-            "Brokers disagree about orders/0: brokers 1 and 2 report leader 2 in epoch 5; broker 3 reports leader 1 in epoch 4.",
+            "Brokers disagree about orders/0: brokers 1 and 2 report leader 2 in epoch 5; broker \
+             3 reports leader 1 in epoch 4.",
         ),
         (
             "the newest is right, also where it is alone",
@@ -140,23 +217,36 @@ fn brokers_that_disagree_are_diagnosed() {
             "one does not know the topic",
             |s| view_of(s, 2).topics.clear(),
             &[2],
-            "orders/0 and 2 other partitions: for orders/0, brokers 1 and 3 report leader 1 in epoch 4; broker 2 reports no such partition",
+            "orders/0 and 2 other partitions: for orders/0, brokers 1 and 3 report leader 1 in \
+             epoch 4; broker 2 reports no such partition",
         ),
         (
             "one knows the topic that was there before",
             |s| report_old_topic(s, &[3]),
             &[3],
-            "brokers 1 and 2 report topic id 00000000-0000-0000-0000-000000000007, leader 1 in epoch 4; broker 3 reports topic id",
+            "brokers 1 and 2 report topic id 00000000-0000-0000-0000-000000000007, leader 1 in \
+             epoch 4; broker 3 reports topic id",
         ),
         (
             "only about who is there",
-            |s| view_of(s, 2).brokers.retain(|broker| broker.id != BrokerId(3)),
+            |s| {
+                view_of(s, 2)
+                    .brokers
+                    .retain(|broker| broker.id != BrokerId(3))
+            },
             &[2],
-            "Brokers disagree about cluster membership: broker 2 lists 1,2; brokers 1 and 3 list 1,2,3.",
+            "Brokers disagree about cluster membership: broker 2 lists 1,2; brokers 1 and 3 list \
+             1,2,3.",
         ),
     ];
     for (name, inject, nodes, text) in rows {
-        check_first(name, &diagnosed(inject), Cause::BrokersDisagree, nodes, text);
+        check_first(
+            name,
+            &diagnosed(inject),
+            Cause::BrokersDisagree,
+            nodes,
+            text,
+        );
     }
 }
 

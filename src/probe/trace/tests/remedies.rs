@@ -12,10 +12,14 @@ type Limit = (&'static str, fn(&mut TraceRound));
 
 const PARTIAL_VIEWS: [Limit; 6] = [
     ("a topic filter", |s| scope_to(s, "orders", None)),
-    ("a misspelt topic", |s| scope_to(s, "ordres", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))),
+    ("a misspelt topic", |s| {
+        scope_to(s, "ordres", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+    }),
     ("the partition limit", |s| s.partitions_left_out = 1),
     ("the broker limit", |s| s.brokers_left_out = 1),
-    ("a denied quorum", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied)),
+    ("a denied quorum", |s| {
+        no_quorum(s, &[1, 2, 3], FailureKind::Denied)
+    }),
     ("a silent broker", |s| time_out(s, &[2])),
 ];
 
@@ -34,10 +38,18 @@ fn unregistering_needs_the_metadata_log_and_a_complete_view() {
     };
     assert!(suggested(|_| {}));
     let others: [Limit; 4] = [
-        ("no metadata log", |s| s.log = Err(failure(FailureKind::NotAsked))),
-        ("uncommitted records", |s| s.log.as_mut().unwrap().pending = 1),
-        ("a replica that only the log has", |s| logged(s, |record| record.replicas.push(BrokerId(4)))),
-        ("denied topics", |s| omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED)),
+        ("no metadata log", |s| {
+            s.log = Err(failure(FailureKind::NotAsked))
+        }),
+        ("uncommitted records", |s| {
+            s.log.as_mut().unwrap().pending = 1
+        }),
+        ("a replica that only the log has", |s| {
+            logged(s, |record| record.replicas.push(BrokerId(4)))
+        }),
+        ("denied topics", |s| {
+            omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED)
+        }),
     ];
     for (name, limit) in PARTIAL_VIEWS.into_iter().chain(others) {
         assert!(!suggested(limit), "{name}");
@@ -58,7 +70,9 @@ fn an_unclean_election_needs_the_elr_and_a_complete_view() {
         })
     };
     assert!(suggested(|_| {}));
-    let unknown_elr: Limit = ("an unknown ELR", |s| s.eligible = Err(failure(FailureKind::Denied)));
+    let unknown_elr: Limit = ("an unknown ELR", |s| {
+        s.eligible = Err(failure(FailureKind::Denied))
+    });
     for (name, limit) in PARTIAL_VIEWS.into_iter().chain([unknown_elr]) {
         assert!(!suggested(limit), "{name}");
     }
@@ -68,11 +82,26 @@ fn an_unclean_election_needs_the_elr_and_a_complete_view() {
 fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
     for (why, fetched_ms_ago, expected) in [
         (FailureKind::Unreachable, 60_000, "Start broker 3."),
-        (FailureKind::Unreachable, 500, "Check whether broker 3 is running"),
-        (FailureKind::Silent, 60_000, "Requests to broker 3 time out, so check for a frozen process"),
-        (FailureKind::Closed, 60_000, "Check whether broker 3 is running"),
+        (
+            FailureKind::Unreachable,
+            500,
+            "Check whether broker 3 is running",
+        ),
+        (
+            FailureKind::Silent,
+            60_000,
+            "Requests to broker 3 time out, so check for a frozen process",
+        ),
+        (
+            FailureKind::Closed,
+            60_000,
+            "Check whether broker 3 is running",
+        ),
     ] {
-        for (replicas, cause) in [(&[3][..], NoLeader::AllReplicasDown), (&[3, 1], NoLeader::IsrDown)] {
+        for (replicas, cause) in [
+            (&[3][..], NoLeader::AllReplicasDown),
+            (&[3, 1], NoLeader::IsrDown),
+        ] {
             let diagnosis = diagnosed(|s| {
                 lose_third(s, fetched_ms_ago);
                 s.responses[2].view = Err(failure(why));
@@ -84,9 +113,22 @@ fn only_a_broker_that_accepts_no_connection_is_to_be_started() {
                 });
                 s.served.remove(&BrokerId(3));
             });
-            assert_eq!(Vec::from_iter(diagnosis.findings.iter().map(|finding| finding.cause)), [Cause::NoLeader(cause), Cause::Down]);
-            assert!(diagnosis.findings.iter().all(|finding| finding.next.starts_with(expected)), "{diagnosis:#?}");
-            assert_eq!(format!("{diagnosis:?}").contains("Start"), expected.starts_with("Start"), "{diagnosis:#?}");
+            assert_eq!(
+                Vec::from_iter(diagnosis.findings.iter().map(|finding| finding.cause)),
+                [Cause::NoLeader(cause), Cause::Down]
+            );
+            assert!(
+                diagnosis
+                    .findings
+                    .iter()
+                    .all(|finding| finding.next.starts_with(expected)),
+                "{diagnosis:#?}"
+            );
+            assert_eq!(
+                format!("{diagnosis:?}").contains("Start"),
+                expected.starts_with("Start"),
+                "{diagnosis:#?}"
+            );
         }
     }
 }
@@ -100,5 +142,10 @@ fn frozen_voters_are_not_to_be_started() {
         }
     });
     assert_eq!(diagnosis.findings[0].cause, Cause::NoMajority);
-    assert!(diagnosis.next.starts_with("Requests to controllers 2 and 3 time out"), "{diagnosis:#?}");
+    assert!(
+        diagnosis
+            .next
+            .starts_with("Requests to controllers 2 and 3 time out"),
+        "{diagnosis:#?}"
+    );
 }

@@ -12,15 +12,29 @@ use crate::probe::trace::{ClusterSnapshot, changes, diagnose};
 
 fn with_znodes(mut observation: TraceRound, reading: Result<Metadata, ReadError>) -> TraceRound {
     let after = reading.map(Arc::new).map_err(ZnodeError::Read);
-    let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
-    observation.add_znodes(Some(Znodes { ensemble, before: after.clone().ok(), after }));
+    let ensemble = Ensemble {
+        servers: vec![HostPort::new("zk", 2181)],
+        chroot: "/kafka".to_owned(),
+    };
+    observation.add_znodes(Some(Znodes {
+        ensemble,
+        before: after.clone().ok(),
+        after,
+    }));
     observation
 }
 
-pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut TraceRound)) -> TraceRound {
+pub(crate) fn observed(
+    reading: Result<Metadata, ReadError>,
+    inject: fn(&mut TraceRound),
+) -> TraceRound {
     let mut observation = healthy();
     no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
-    for cluster in observation.responses.iter_mut().flat_map(|responses| &mut responses.cluster) {
+    for cluster in observation
+        .responses
+        .iter_mut()
+        .flat_map(|responses| &mut responses.cluster)
+    {
         cluster.controller = Some(BrokerId(1));
         cluster.includes_fenced = false;
     }
@@ -32,18 +46,47 @@ pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Tra
 fn a_healthy_cluster_names_its_controller() {
     let observation = observed(Ok(Metadata::sample()), |_| {});
     let diagnosis = diagnose(&observation);
-    assert_eq!((diagnosis.outcome, &diagnosis.unknown[..]), (Outcome::Healthy, &[][..]), "{}", diagnosis.sentence);
-    assert!(diagnosis.sentence.contains("controller 1 is active"), "{}", diagnosis.sentence);
+    assert_eq!(
+        (diagnosis.outcome, &diagnosis.unknown[..]),
+        (Outcome::Healthy, &[][..]),
+        "{}",
+        diagnosis.sentence
+    );
+    assert!(
+        diagnosis.sentence.contains("controller 1 is active"),
+        "{}",
+        diagnosis.sentence
+    );
     let json = serde_json::to_value(ClusterSnapshot::of(&observation, &diagnosis)).unwrap();
-    assert_eq!(json["zookeeper"], serde_json::json!({ "address": "zk:2181/kafka", "controller": 1, "controller_epoch": 7, "why": null }));
-    assert!(json["controller_log_offset"].is_null() && json["quorum"].is_null() && json["nodes"][1]["broker_epoch"] == 12, "{json}");
+    assert_eq!(
+        json["zookeeper"],
+        serde_json::json!(
+            { "address": "zk:2181/kafka", "controller": 1, "controller_epoch": 7, "why": null }
+        )
+    );
+    assert!(
+        json["controller_log_offset"].is_null()
+            && json["quorum"].is_null()
+            && json["nodes"][1]["broker_epoch"] == 12,
+        "{json}"
+    );
 }
 
 #[test]
 fn faults_are_named_without_kraft_advice() {
-    type Row = (Result<Metadata, ReadError>, fn(&mut TraceRound), Cause, &'static [i32], &'static str);
+    type Row = (
+        Result<Metadata, ReadError>,
+        fn(&mut TraceRound),
+        Cause,
+        &'static [i32],
+        &'static str,
+    );
     let sample = Metadata::sample;
-    let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
+    let without_3 = || {
+        Ok(sample()
+            .delete("/brokers/ids/3")
+            .state(30, 2, (1, 5), &[1, 2, 3]))
+    };
     let moved: fn(&mut TraceRound) = |observation| {
         unlist(observation, &[1, 2], 3);
         edit(observation, &[1, 2], 2, |view| {
@@ -52,28 +95,99 @@ fn faults_are_named_without_kraft_advice() {
         });
     };
     let rows: [Row; 7] = [
-        (Ok(sample()), |observation| time_out(observation, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
-        (Ok(sample().delete("/controller")), |_| {}, Cause::NoActiveController, &[], "no broker has created /controller"),
-        (Err(ReadError::NoQuorum), |_| {}, Cause::NoMajority, &[], "zk:2181/kafka is running but has no quorum"),
-        (Ok(sample().write(30, "/cluster/id", r#"{"id":"test"}"#)), |_| {}, Cause::TwoClusters, &[], "holds the cluster test"),
-        (Ok(sample().state(30, 0, (2, 5), &[2, 3])), |_| {}, Cause::BrokersBehind, &[], "All brokers lag behind ZooKeeper for orders/0"),
-        (Ok(sample().elect(30, 2, 8)), |_| {}, Cause::BrokersDisagree, &[1, 2, 3], "do not know that broker 2 is the controller"),
-        (without_3(), moved, Cause::Fenced, &[3], "Broker 3 is running but not registered in ZooKeeper"),
+        (
+            Ok(sample()),
+            |observation| time_out(observation, &[1]),
+            Cause::Undetected,
+            &[1],
+            "Broker 1 is also the controller.",
+        ),
+        (
+            Ok(sample().delete("/controller")),
+            |_| {},
+            Cause::NoActiveController,
+            &[],
+            "no broker has created /controller",
+        ),
+        (
+            Err(ReadError::NoQuorum),
+            |_| {},
+            Cause::NoMajority,
+            &[],
+            "zk:2181/kafka is running but has no quorum",
+        ),
+        (
+            Ok(sample().write(30, "/cluster/id", r#"{"id":"test"}"#)),
+            |_| {},
+            Cause::TwoClusters,
+            &[],
+            "holds the cluster test",
+        ),
+        (
+            Ok(sample().state(30, 0, (2, 5), &[2, 3])),
+            |_| {},
+            Cause::BrokersBehind,
+            &[],
+            "All brokers lag behind ZooKeeper for orders/0",
+        ),
+        (
+            Ok(sample().elect(30, 2, 8)),
+            |_| {},
+            Cause::BrokersDisagree,
+            &[1, 2, 3],
+            "do not know that broker 2 is the controller",
+        ),
+        (
+            without_3(),
+            moved,
+            Cause::Fenced,
+            &[3],
+            "Broker 3 is running but not registered in ZooKeeper",
+        ),
     ];
     for (reading, inject, cause, nodes, expected) in rows {
         let diagnosis = diagnose(&observed(reading, inject));
-        let finding = diagnosis.findings.iter().find(|finding| finding.cause == cause).unwrap_or_else(|| panic!("{diagnosis:#?}"));
-        assert!(finding.nodes == ids(nodes) && finding.sentence.contains(expected), "{finding:#?}");
+        let finding = diagnosis
+            .findings
+            .iter()
+            .find(|finding| finding.cause == cause)
+            .unwrap_or_else(|| panic!("{diagnosis:#?}"));
+        assert!(
+            finding.nodes == ids(nodes) && finding.sentence.contains(expected),
+            "{finding:#?}"
+        );
         let text = format!("{diagnosis:#?}");
-        assert!(!["metadata log", "DescribeQuorum", "--controller", "heartbeat"].iter().any(|term| text.contains(term)), "{text}");
+        assert!(
+            ![
+                "metadata log",
+                "DescribeQuorum",
+                "--controller",
+                "heartbeat"
+            ]
+            .iter()
+            .any(|term| text.contains(term)),
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn unread_znodes_are_unknown() {
-    for (error, advice) in [(ReadError::NoKafka, "chroot"), (ReadError::Unreachable("refused".to_owned()), "plaintext client port")] {
+    for (error, advice) in [
+        (ReadError::NoKafka, "chroot"),
+        (
+            ReadError::Unreachable("refused".to_owned()),
+            "plaintext client port",
+        ),
+    ] {
         let diagnosis = diagnose(&observed(Err(error.clone()), |_| {}));
-        assert_eq!((diagnosis.outcome, diagnosis.unknown), (Outcome::Unknown, vec![format!("ZooKeeper at zk:2181/kafka ({error})")]));
+        assert_eq!(
+            (diagnosis.outcome, diagnosis.unknown),
+            (
+                Outcome::Unknown,
+                vec![format!("ZooKeeper at zk:2181/kafka ({error})")]
+            )
+        );
         assert!(diagnosis.next.contains(advice), "{}", diagnosis.next);
     }
 }
@@ -83,13 +197,23 @@ fn the_znodes_of_a_migrated_cluster_are_ignored() {
     let observation = with_znodes(healthy(), Ok(Metadata::sample().delete("/brokers/ids/1")));
     let diagnosis = diagnose(&observation);
     assert_eq!(diagnosis.outcome, Outcome::Healthy);
-    assert_eq!(diagnosis.unknown, ["ZooKeeper (not used, because the brokers run in KRaft mode)"]);
-    assert_eq!(ClusterSnapshot::of(&observation, &diagnosis).zookeeper, None);
+    assert_eq!(
+        diagnosis.unknown,
+        ["ZooKeeper (not used, because the brokers run in KRaft mode)"]
+    );
+    assert_eq!(
+        ClusterSnapshot::of(&observation, &diagnosis).zookeeper,
+        None
+    );
 }
 
 #[test]
 fn a_watch_reports_a_new_controller() {
-    let [before, after] = [Metadata::sample(), Metadata::sample().elect(30, 2, 8)].map(|metadata| observed(Ok(metadata), |_| {}));
+    let [before, after] = [Metadata::sample(), Metadata::sample().elect(30, 2, 8)]
+        .map(|metadata| observed(Ok(metadata), |_| {}));
     let changes = changes((&before, &diagnose(&before)), (&after, &diagnose(&after)));
-    assert_eq!(changes[0].line(), "active controller 1 in epoch 7 -> 2 in epoch 8");
+    assert_eq!(
+        changes[0].line(),
+        "active controller 1 in epoch 7 -> 2 in epoch 8"
+    );
 }

@@ -1,4 +1,5 @@
-//! The formats of plain text whose level is a code at a fixed place: librdkafka's, klog's, and that of .NET's console.
+//! The formats of plain text whose level is a code at a fixed place: librdkafka's, klog's, and that
+//! of .NET's console.
 
 use super::level::Level;
 use crate::masking::Masked;
@@ -31,7 +32,8 @@ pub(super) fn klog(line: &str) -> Option<(Level, &str)> {
     Some((level, rest.split_once("] ")?.1))
 }
 
-/// The level and the message of a line such as `fail: Billing.Worker[0] MESSAGE`. A time can precede it.
+/// The level and the message of a line such as `fail: Billing.Worker[0] MESSAGE`. A time can
+/// precede it.
 pub(super) fn dotnet(line: &str) -> Option<(Level, &str)> {
     let (before, rest) = line.split_once(": ")?;
     let level = match before.trim_start_matches(|letter: char| !letter.is_lowercase()) {
@@ -49,7 +51,8 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Joins the lines of one stream into entries. By default, .NET prints a message on the line after its level.
+/// Joins the lines of one stream into entries. By default, .NET prints a message on the line after
+/// its level.
 #[derive(Debug, Default)]
 pub(crate) struct Entries {
     header: Option<Masked>,

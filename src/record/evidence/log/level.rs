@@ -14,15 +14,37 @@ pub(crate) enum Level {
 }
 
 const NAMES: [(Level, &[&str]); 3] = [
-    (Level::Info, &["trace", "trac", "trc", "debug", "debu", "dbg", "info", "inf", "information", "log", "notice"]),
+    (
+        Level::Info,
+        &[
+            "trace",
+            "trac",
+            "trc",
+            "debug",
+            "debu",
+            "dbg",
+            "info",
+            "inf",
+            "information",
+            "log",
+            "notice",
+        ],
+    ),
     (Level::Warn, &["warn", "warning", "wrn"]),
-    (Level::Error, &["error", "erro", "err", "severe", "fatal", "fata", "ftl", "critical", "crit", "panic"]),
+    (
+        Level::Error,
+        &[
+            "error", "erro", "err", "severe", "fatal", "fata", "ftl", "critical", "crit", "panic",
+        ],
+    ),
 ];
 
 impl Level {
     /// In any case.
     pub(super) fn from_name(word: &str) -> Option<Self> {
-        let (level, _) = NAMES.iter().find(|(_, names)| names.iter().any(|name| word.eq_ignore_ascii_case(name)))?;
+        let (level, _) = NAMES
+            .iter()
+            .find(|(_, names)| names.iter().any(|name| word.eq_ignore_ascii_case(name)))?;
         Some(*level)
     }
 
@@ -45,12 +67,15 @@ pub(super) struct Found {
     pub(super) is_marked: bool,
 }
 
-/// The first marked level, or else the first that is a word of its own. A part of a name is none: Kafka puts the IDs of clients and groups,
-/// such as `audit-log` or `error-reports`, into the names of threads.
+/// The first marked level, or else the first that is a word of its own. A part of a name is none:
+/// Kafka puts the IDs of clients and groups, such as `audit-log` or `error-reports`, into the names
+/// of threads.
 pub(super) fn find(line: &str) -> Option<Found> {
     let mut unmarked = None;
     for (start, word) in prefix_words(line) {
-        let Some(level) = Level::from_name(word) else { continue };
+        let Some(level) = Level::from_name(word) else {
+            continue;
+        };
         let before = &line[..start];
         let after = &line[start + word.len()..];
         let is_in_name = is_joined(before.chars().rev()) || is_joined(after.chars());
@@ -61,10 +86,18 @@ pub(super) fn find(line: &str) -> Option<Found> {
             !is_in_name || after.starts_with(':')
         };
         if is_marked {
-            return Some(Found { level, start, is_marked });
+            return Some(Found {
+                level,
+                start,
+                is_marked,
+            });
         }
         if !is_in_name && unmarked.is_none() {
-            unmarked = Some(Found { level, start, is_marked });
+            unmarked = Some(Found {
+                level,
+                start,
+                is_marked,
+            });
         }
     }
     unmarked
@@ -72,13 +105,19 @@ pub(super) fn find(line: &str) -> Option<Found> {
 
 /// The words of the start of a line, with their offsets.
 fn prefix_words(line: &str) -> impl Iterator<Item = (usize, &str)> {
-    let tokens = line.split_whitespace().filter(|token| token.contains(char::is_alphabetic)).take(PREFIX_WORDS);
-    tokens.flat_map(super::words).map(move |word| (word.as_ptr() as usize - line.as_ptr() as usize, word))
+    let tokens = line
+        .split_whitespace()
+        .filter(|token| token.contains(char::is_alphabetic))
+        .take(PREFIX_WORDS);
+    tokens
+        .flat_map(super::words)
+        .map(move |word| (word.as_ptr() as usize - line.as_ptr() as usize, word))
 }
 
 /// Whether the characters beside a word, the nearest first, make it a part of a name or a path.
 fn is_joined(mut beside: impl Iterator<Item = char>) -> bool {
-    beside.next().is_some_and(|joint| "-./#".contains(joint)) && beside.next().is_some_and(char::is_alphabetic)
+    beside.next().is_some_and(|joint| "-./#".contains(joint))
+        && beside.next().is_some_and(char::is_alphabetic)
 }
 
 /// Whether a word begins the line, fills a pair of brackets, or is the value of `level`.

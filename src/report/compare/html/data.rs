@@ -38,7 +38,12 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
     let mut points = curve(findings);
     points.truncate(VARIANTS_MAX);
     let data = ChartData {
-        variants: findings.variants.iter().take(VARIANTS_MAX).map(|variant| variant.name.as_str()).collect(),
+        variants: findings
+            .variants
+            .iter()
+            .take(VARIANTS_MAX)
+            .map(|variant| variant.name.as_str())
+            .collect(),
         curve: points,
         latencies: latencies(findings).take(CURVES_MAX).collect(),
         latencies_left_out: latencies(findings).count().saturating_sub(CURVES_MAX),
@@ -48,8 +53,15 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
 
 pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = LatencyCurve<'_>> {
     let variants = findings.variants.iter().take(VARIANTS_MAX).enumerate();
-    let all = variants.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));
-    all.filter(|(_, latency)| WINDOWS.contains(&latency.name.window.as_str()) && !latency.points.is_empty()).map(|(cell, latency)| {
-        LatencyCurve { variant: cell, group: latency.name.group.as_deref(), window: &latency.name.window, points: &latency.points }
+    let all = variants
+        .flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));
+    all.filter(|(_, latency)| {
+        WINDOWS.contains(&latency.name.window.as_str()) && !latency.points.is_empty()
+    })
+    .map(|(cell, latency)| LatencyCurve {
+        variant: cell,
+        group: latency.name.group.as_deref(),
+        window: &latency.name.window,
+        points: &latency.points,
     })
 }

@@ -1,25 +1,37 @@
-//! Every metric in every variant, with the test result for each difference. Only main metrics and those that differ start expanded.
+//! Every metric in every variant, with the test result for each difference. Only main metrics and
+//! those that differ start expanded.
 
 use maud::{Markup, html};
 
 use super::VARIANTS_MAX;
 use super::variants::more_variants;
 use crate::analyze::compare::refresh::LONG_RUN_RATE;
-use crate::analyze::compare::results::{Basis, ComparisonFindings, DifferenceFinding, Judgement, MetricFinding, Statistic};
+use crate::analyze::compare::results::{
+    Basis, ComparisonFindings, DifferenceFinding, Judgement, MetricFinding, Statistic,
+};
 use crate::analyze::compare::text::drift_tags;
 use crate::analyze::compare::values::value;
 use crate::report::compare::text::{aliases, is_shown, median_text, p_value, range, signed};
 use crate::report::html::table::{ROWS_MAX, more, truncated};
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let (shown, others): (Vec<&MetricFinding>, Vec<&MetricFinding>) =
-        findings.metrics.iter().partition(|metric| is_shown(findings, metric));
+    let (shown, others): (Vec<&MetricFinding>, Vec<&MetricFinding>) = findings
+        .metrics
+        .iter()
+        .partition(|metric| is_shown(findings, metric));
     html! {
         (table(findings, &shown, "table-figures", "Main metrics, and others that differ"))
         @if !others.is_empty() {
             details class="more" {
                 summary { "Other metrics (" (others.len()) ")" }
-                (table(findings, &others, "table-other-figures", "Metrics without a significant difference, and rates of short windows"))
+                (
+                    table(
+                        findings,
+                        &others,
+                        "table-other-figures",
+                        "Metrics without a significant difference, and rates of short windows"
+                    )
+                )
             }
         }
         (more_variants(findings))
@@ -28,7 +40,12 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
 }
 
 /// One row per metric and variant. The row limit never splits a metric.
-fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, title: &str) -> Markup {
+fn table(
+    findings: &ComparisonFindings,
+    metrics: &[&MetricFinding],
+    id: &str,
+    title: &str,
+) -> Markup {
     let rows = findings.variants.len().clamp(1, VARIANTS_MAX);
     let fit = ROWS_MAX / rows;
     let has_drift = metrics.iter().any(|metric| !metric.drift.is_empty());
@@ -43,8 +60,12 @@ fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, ti
                     caption { (title) }
                     thead {
                         tr {
-                            @for title in ["metric", "unit", "variant"] { th scope="col" class="text" { (title) } }
-                            @for title in ["median", difference, "p"] { th scope="col" class="number" { (title) } }
+                            @for title in ["metric", "unit", "variant"] {
+                                th scope="col" class="text" { (title) }
+                            }
+                            @for title in ["median", difference, "p"] {
+                                th scope="col" class="number" { (title) }
+                            }
                             th scope="col" class="text" { "result" }
                             @if has_drift { th scope="col" class="text" { "drift" } }
                         }
@@ -67,13 +88,21 @@ fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) 
                     @if at == 0 {
                         th scope="rowgroup" rowspan=(rows) class="text" {
                             (truncated(&metric.name.to_string()))
-                            @if !metric.also.is_empty() { span class="about-figure" { "the same as " (truncated(&aliases(metric))) } }
-                            @if !metric.about.is_empty() { span class="about-figure" { (truncated(&metric.about)) } }
+                            @if !metric.also.is_empty() {
+                                span class="about-figure" {
+                                    "the same as " (truncated(&aliases(metric)))
+                                }
+                            }
+                            @if !metric.about.is_empty() {
+                                span class="about-figure" { (truncated(&metric.about)) }
+                            }
                         }
                         td rowspan=(rows) class="text" { (metric.unit.name()) }
                     }
                     th scope="row" class="text" { (truncated(&variant.name)) }
-                    td.number.unknown[metric.variants[at].median.is_none()] { (median_text(metric, at)) }
+                    td.number.unknown[
+                        metric.variants[at].median.is_none()
+                    ] { (median_text(metric, at)) }
                     @match at.checked_sub(1).and_then(|at| metric.differences.get(at)) {
                         Some(difference) => (difference_cells(metric, difference)),
                         None => { td {} td {} td class="text" { "baseline" } },
@@ -86,9 +115,17 @@ fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) 
 }
 
 fn difference_cells(metric: &MetricFinding, difference: &DifferenceFinding) -> Markup {
-    let delta = difference.difference.map_or_else(String::new, |delta| signed(metric, delta));
-    let interval = difference.interval.map_or_else(String::new, |interval| format!(" {}", range(metric, interval)));
-    let class = if difference.judgement == Judgement::Difference { "text differs" } else { "text" };
+    let delta = difference
+        .difference
+        .map_or_else(String::new, |delta| signed(metric, delta));
+    let interval = difference.interval.map_or_else(String::new, |interval| {
+        format!(" {}", range(metric, interval))
+    });
+    let class = if difference.judgement == Judgement::Difference {
+        "text differs"
+    } else {
+        "text"
+    };
     html! {
         td class="number" { (delta) (interval) }
         td class="number" { (p_value(difference)) }
@@ -100,33 +137,55 @@ fn difference_cells(metric: &MetricFinding, difference: &DifferenceFinding) -> M
 pub(super) fn judgement_text(metric: &MetricFinding, difference: &DifferenceFinding) -> String {
     match difference.judgement {
         _ if metric.name.metric == LONG_RUN_RATE => "calculated".to_owned(),
-        Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => "higher".to_owned(),
+        Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => {
+            "higher".to_owned()
+        }
         Judgement::Difference => "lower".to_owned(),
-        Judgement::NoDifferenceShown { smallest_detectable } => {
-            format!("not significant; a difference of {} would have been detected", value(metric.unit, smallest_detectable))
+        Judgement::NoDifferenceShown {
+            smallest_detectable,
+        } => {
+            format!(
+                "not significant; a difference of {} would have been detected",
+                value(metric.unit, smallest_detectable)
+            )
         }
         Judgement::TooFewRuns { needed, is_apart } => {
-            let overlap_note = if is_apart { ", although the ranges do not overlap" } else { "" };
+            let overlap_note = if is_apart {
+                ", although the ranges do not overlap"
+            } else {
+                ""
+            };
             format!("too few runs{overlap_note}: {needed} per variant are needed")
         }
         Judgement::OneRunEach => "one run each: no test possible".to_owned(),
         Judgement::SameInEveryRun => "identical in every run".to_owned(),
         Judgement::NotMeasured => "not measured in this variant or the baseline".to_owned(),
         Judgement::KnownInFewRuns { known, of } => {
-            format!("known in only {known} of the {of} runs of this variant or the baseline: not compared")
+            format!(
+                "known in only {known} of the {of} runs of this variant or the baseline: not \
+                 compared"
+            )
         }
     }
 }
 
 fn notes(findings: &ComparisonFindings) -> Markup {
-    let mut intervals = findings.metrics.iter().flat_map(|metric| &metric.variants).filter_map(|variant| variant.interval);
+    let mut intervals = findings
+        .metrics
+        .iter()
+        .flat_map(|metric| &metric.variants)
+        .filter_map(|variant| variant.interval);
     let has_means = intervals.any(|interval| interval.of == Statistic::Mean);
     html! {
         p class="note" {
             "Ranges are 99 % confidence intervals, not adjusted for multiple tests."
-            @if has_means { " * marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs." }
+            @if has_means {
+                " * marks an interval of the mean, by Student's t, truncated at 0; an interval of \
+                 the median needs 8 runs."
+            }
             @if findings.metrics.iter().any(|metric| !metric.drift.is_empty()) {
-                " Drift is a trend in all variants, a trend in this one (trend-of-cell), or an outlying control run; the "
+                " Drift is a trend in all variants, a trend in this one (trend-of-cell), or an \
+                 outlying control run; the "
                 a href="#summary" { "summary" } " gives its size."
             }
             @if findings.tests > 0 { " p is adjusted for " (findings.tests) " tests." }

@@ -20,7 +20,9 @@ pub(super) fn section(content: Content<'_>) -> Markup {
                     thead {
                         tr {
                             th scope="col" class="number" { "order" }
-                            @for title in ["run", "variant", "verdict", "excluded", "baseline start (UTC)"] { th scope="col" class="text" { (title) } }
+                            @for title in [
+                                "run", "variant", "verdict", "excluded", "baseline start (UTC)"
+                            ] { th scope="col" class="text" { (title) } }
                         }
                     }
                     tbody { @for run in runs.iter().take(ROWS_MAX) { (row(run, content.runs)) } }
@@ -42,7 +44,9 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
             th scope="row" class="number" { (run.order) }
             td class="text" {
                 @match folder {
-                    Some(folder) => a href={ (folder) "/" (url_segment(&run.name)) "/" (REPORT) } { (truncated(&run.name)) },
+                    Some(folder) => a href={
+                        (folder) "/" (url_segment(&run.name)) "/" (REPORT)
+                    } { (truncated(&run.name)) },
                     None => (truncated(&run.name)),
                 }
             }

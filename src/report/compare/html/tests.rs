@@ -3,39 +3,87 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::analyze::compare::results::{Basis, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun, VariantLatency};
+use crate::analyze::compare::results::{
+    Basis, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun, VariantLatency,
+};
 use crate::analyze::compare::runs::{MetricName, Unit};
 use crate::analyze::findings::Verdict;
 use crate::report::compare::tests::sample_findings;
 use crate::report::html::assets::STYLES;
-use crate::report::html::tests::{HOSTILE, assert_links_resolve, assert_no_injected_tags, assert_strict_policy, data as embedded_data};
+use crate::report::html::tests::{
+    HOSTILE, assert_links_resolve, assert_no_injected_tags, assert_strict_policy,
+    data as embedded_data,
+};
 
-const PLAN: ComparedPlan<'_> = ComparedPlan { name: "refresh-rate", path: "plans/refresh-rate.toml", seed: 7 };
+const PLAN: ComparedPlan<'_> = ComparedPlan {
+    name: "refresh-rate",
+    path: "plans/refresh-rate.toml",
+    seed: 7,
+};
 
 fn page_of(findings: &ComparisonFindings) -> String {
-    page(Content { findings, plan: Some(PLAN), runs: Some("runs") }, &[], &[]).unwrap()
+    page(
+        Content {
+            findings,
+            plan: Some(PLAN),
+            runs: Some("runs"),
+        },
+        &[],
+        &[],
+    )
+    .unwrap()
 }
 
 /// The page without its styles and scripts.
 fn markup(page: &str) -> String {
-    COMPARE_SCRIPTS.iter().chain(&STYLES).fold(page.to_owned(), |page, asset| page.replace(asset, ""))
+    COMPARE_SCRIPTS
+        .iter()
+        .chain(&STYLES)
+        .fold(page.to_owned(), |page, asset| page.replace(asset, ""))
 }
 
 fn latency(group: Option<&str>, window: &str) -> VariantLatency {
-    let name = MetricName { metric: "latency".to_owned(), group: group.map(str::to_owned), window: window.to_owned() };
-    VariantLatency { name, points: vec![[50.0, 1.5, 1.25, 2.0], [99.0, 4.0, 3.0, 9.0], [100.0, 40.0, 30.0, 90.0]] }
+    let name = MetricName {
+        metric: "latency".to_owned(),
+        group: group.map(str::to_owned),
+        window: window.to_owned(),
+    };
+    VariantLatency {
+        name,
+        points: vec![
+            [50.0, 1.5, 1.25, 2.0],
+            [99.0, 4.0, 3.0, 9.0],
+            [100.0, 40.0, 30.0, 90.0],
+        ],
+    }
 }
 
 /// Eight runs per variant, with latencies, an excluded run and drift.
 fn full_findings() -> ComparisonFindings {
     let mut findings = sample_findings(8);
     for variant in &mut findings.variants {
-        variant.latencies = vec![latency(None, "baseline"), latency(Some("steady"), "after"), latency(None, "run")];
+        variant.latencies = vec![
+            latency(None, "baseline"),
+            latency(Some("steady"), "after"),
+            latency(None, "run"),
+        ];
     }
-    findings.variants[1].left_out = vec![LeftOutRun { name: "017".to_owned(), verdict: Verdict::Unknown, why: "UNKNOWN".to_owned() }];
+    findings.variants[1].left_out = vec![LeftOutRun {
+        name: "017".to_owned(),
+        verdict: Verdict::Unknown,
+        why: "UNKNOWN".to_owned(),
+    }];
     findings.warnings = vec!["latency.p50 drifted".to_owned()];
-    let name = MetricName { metric: "latency.p50".to_owned(), group: None, window: "baseline".to_owned() };
-    findings.drift = vec![DriftFinding { name, unit: Unit::Ms, seen: Drift::Trend { change: -1.5 } }];
+    let name = MetricName {
+        metric: "latency.p50".to_owned(),
+        group: None,
+        window: "baseline".to_owned(),
+    };
+    findings.drift = vec![DriftFinding {
+        name,
+        unit: Unit::Ms,
+        seen: Drift::Trend { change: -1.5 },
+    }];
     findings.metrics[0].drift = vec![Drift::Trend { change: 20.0 }];
     findings
 }
@@ -44,7 +92,9 @@ fn full_findings() -> ComparisonFindings {
 fn a_key_with_one_value_does_not_vary() {
     let mut findings = sample_findings(2);
     for variant in &mut findings.variants {
-        variant.settings.insert(0, ("cluster.kafka".to_owned(), "4.3.0".to_owned()));
+        variant
+            .settings
+            .insert(0, ("cluster.kafka".to_owned(), "4.3.0".to_owned()));
     }
     assert!(page_of(&findings).contains("; varies metadata.max.age.ms;"));
 }
@@ -55,26 +105,38 @@ fn the_page_is_readable_without_javascript() {
     let markup = markup(&page);
     for part in [
         "<h1>refresh-rate</h1>",
-        "plans/refresh-rate.toml, run order seed 7; varies metadata.max.age.ms; 2 variants, 16 runs, compared with 5s",
+        "plans/refresh-rate.toml, run order seed 7; varies metadata.max.age.ms; 2 variants, 16 \
+         runs, compared with 5s",
         "Verdicts of all runs: 16 PASS",
-        "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is lower than 5s by 198/s",
-        "<ul class=\"warnings\"><li>Warning: latency.p50 drifted.</li><li>Warning: latency.p50 (baseline) drifted between runs.</li></ul>",
-        "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first run to the last</td>",
-        "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td class=\"text\">8 PASS</td><td class=\"text\">017 UNKNOWN</td>",
+        "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is \
+         lower than 5s by 198/s",
+        "<ul class=\"warnings\"><li>Warning: latency.p50 drifted.</li><li>Warning: latency.p50 \
+         (baseline) drifted between runs.</li></ul>",
+        "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first run to \
+         the last</td>",
+        "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td \
+         class=\"text\">8 PASS</td><td class=\"text\">017 UNKNOWN</td>",
         "<figure class=\"chart\" id=\"fig-curve\" data-chart=\"curve\">",
         "<td class=\"number\">2.10/s [1.96/s, 2.21/s]</td>",
         "<figure class=\"chart\" id=\"fig-cell-percentiles\" data-chart=\"cell-percentiles\">",
         "<th scope=\"rowgroup\" rowspan=\"2\" class=\"text\">outage.max (steps)",
-        "<td class=\"number\">0 ms (-3.17 s to +3.17 s)</td><td class=\"number\">1.00</td><td class=\"text\">not significant; a difference of 6.09 s would have been detected</td><td class=\"text\">trend</td>",
+        "<td class=\"number\">0 ms (-3.17 s to +3.17 s)</td><td class=\"number\">1.00</td><td \
+         class=\"text\">not significant; a difference of 6.09 s would have been detected</td><td \
+         class=\"text\">trend</td>",
         "<td class=\"number\">0.0004</td><td class=\"text differs\">lower</td>",
         "<summary>Other metrics (1)</summary>",
         "Drift is a trend in all variants, a trend in this one",
         "<a href=\"runs/001/report.html\">001</a>",
-        "<td class=\"text met\">PASS</td><td class=\"text\"></td><td class=\"text\">2026-01-01 00:01:00</td>",
+        "<td class=\"text met\">PASS</td><td class=\"text\"></td><td class=\"text\">2026-01-01 \
+         00:01:00</td>",
     ] {
         assert!(markup.contains(part), "{part} is not in {markup}");
     }
-    assert_eq!(page, page_of(&full_findings()), "the same findings give another page");
+    assert_eq!(
+        page,
+        page_of(&full_findings()),
+        "the same findings give another page"
+    );
 }
 
 #[test]
@@ -85,8 +147,22 @@ fn every_anchor_resolves_and_every_id_is_unique() {
 #[test]
 fn external_runs_have_no_link_and_variants_title_a_page_without_a_plan() {
     let findings = full_findings();
-    let page = markup(&page(Content { findings: &findings, plan: None, runs: None }, &[], &[]).unwrap());
-    assert!(page.contains("<h1>600s against 5s</h1>") && !page.contains("/report.html"), "{page}");
+    let page = markup(
+        &page(
+            Content {
+                findings: &findings,
+                plan: None,
+                runs: None,
+            },
+            &[],
+            &[],
+        )
+        .unwrap(),
+    );
+    assert!(
+        page.contains("<h1>600s against 5s</h1>") && !page.contains("/report.html"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -95,13 +171,26 @@ fn hostile_names_stay_text() {
     let mut findings = full_findings();
     findings.summary = vec![hostile(); 8];
     findings.warnings = vec![hostile()];
-    let seen = Drift::Control { run: hostile(), order: 1, value: 1.0, mean: 2.0 };
-    findings.drift.push(DriftFinding { name: findings.drift[0].name.clone(), unit: Unit::Count, seen });
+    let seen = Drift::Control {
+        run: hostile(),
+        order: 1,
+        value: 1.0,
+        mean: 2.0,
+    };
+    findings.drift.push(DriftFinding {
+        name: findings.drift[0].name.clone(),
+        unit: Unit::Count,
+        seen,
+    });
     for variant in &mut findings.variants {
         variant.name = hostile();
         variant.settings = vec![(hostile(), hostile())];
         variant.verdicts = [(hostile(), 1)].into();
-        variant.left_out = vec![LeftOutRun { name: hostile(), verdict: Verdict::Interrupted, why: hostile() }];
+        variant.left_out = vec![LeftOutRun {
+            name: hostile(),
+            verdict: Verdict::Interrupted,
+            why: hostile(),
+        }];
         variant.latencies.push(latency(Some(HOSTILE), "baseline"));
     }
     for run in &mut findings.runs {
@@ -116,11 +205,27 @@ fn hostile_names_stay_text() {
         metric.about = hostile();
         metric.also = vec![metric.name.clone()];
     }
-    let plan = ComparedPlan { name: HOSTILE, path: HOSTILE, seed: 1 };
-    let page = page(Content { findings: &findings, plan: Some(plan), runs: Some("runs") }, &[], &[]).unwrap();
+    let plan = ComparedPlan {
+        name: HOSTILE,
+        path: HOSTILE,
+        seed: 1,
+    };
+    let page = page(
+        Content {
+            findings: &findings,
+            plan: Some(plan),
+            runs: Some("runs"),
+        },
+        &[],
+        &[],
+    )
+    .unwrap();
     let markup = markup(&page);
     assert_no_injected_tags(&markup);
-    assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;") && markup.contains("href=\"runs/%3C%2Fscript%3E"));
+    assert!(
+        markup.contains("&lt;img src=x onerror=alert(1)&gt;")
+            && markup.contains("href=\"runs/%3C%2Fscript%3E")
+    );
     assert_eq!(embedded_data(&page)["cells"][1].as_str(), Some(HOSTILE));
 }
 
@@ -133,22 +238,55 @@ fn the_security_policy_allows_only_embedded_assets() {
 fn every_judgement_has_a_description() {
     let mut findings = sample_findings(8);
     let metric = findings.metrics.remove(0);
-    let with = |judgement: Judgement, by: f64| DifferenceFinding { judgement, difference: Some(by), ..metric.differences[0].clone() };
+    let with = |judgement: Judgement, by: f64| DifferenceFinding {
+        judgement,
+        difference: Some(by),
+        ..metric.differences[0].clone()
+    };
     let rows = [
         (with(Judgement::Difference, 1.0), "higher"),
         (with(Judgement::Difference, -1.0), "lower"),
         (
-            with(Judgement::NoDifferenceShown { smallest_detectable: 6_090.0 }, 0.0),
+            with(
+                Judgement::NoDifferenceShown {
+                    smallest_detectable: 6_090.0,
+                },
+                0.0,
+            ),
             "not significant; a difference of 6.09 s would have been detected",
         ),
-        (with(Judgement::TooFewRuns { needed: 5, is_apart: false }, 1.0), "too few runs: 5 per variant are needed"),
         (
-            with(Judgement::TooFewRuns { needed: 5, is_apart: true }, 1.0),
+            with(
+                Judgement::TooFewRuns {
+                    needed: 5,
+                    is_apart: false,
+                },
+                1.0,
+            ),
+            "too few runs: 5 per variant are needed",
+        ),
+        (
+            with(
+                Judgement::TooFewRuns {
+                    needed: 5,
+                    is_apart: true,
+                },
+                1.0,
+            ),
             "too few runs, although the ranges do not overlap: 5 per variant are needed",
         ),
-        (with(Judgement::OneRunEach, 1.0), "one run each: no test possible"),
-        (with(Judgement::SameInEveryRun, 0.0), "identical in every run"),
-        (with(Judgement::NotMeasured, 0.0), "not measured in this variant or the baseline"),
+        (
+            with(Judgement::OneRunEach, 1.0),
+            "one run each: no test possible",
+        ),
+        (
+            with(Judgement::SameInEveryRun, 0.0),
+            "identical in every run",
+        ),
+        (
+            with(Judgement::NotMeasured, 0.0),
+            "not measured in this variant or the baseline",
+        ),
         (
             with(Judgement::KnownInFewRuns { known: 2, of: 12 }, 0.0),
             "known in only 2 of the 12 runs of this variant or the baseline: not compared",
@@ -164,18 +302,46 @@ fn chart_data_has_the_curve_and_the_plotted_windows() {
     let data = embedded_data(&page_of(&full_findings()));
     assert_eq!(data["cells"], json!(["5s", "600s"]));
     assert_eq!(data["curve"][0]["outage_ms"]["median"], 11_010.0);
-    assert_eq!(data["curve"][0]["seen_ms"], Value::Null, "what was not measured");
-    let latencies = data["latencies"].as_array().unwrap().iter().map(|one| json!([one["cell"], one["group"], one["window"]]));
-    let expected = json!([[0, null, "baseline"], [0, "steady", "after"], [1, null, "baseline"], [1, "steady", "after"]]);
+    assert_eq!(
+        data["curve"][0]["seen_ms"],
+        Value::Null,
+        "what was not measured"
+    );
+    let latencies = data["latencies"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| json!([one["cell"], one["group"], one["window"]]));
+    let expected = json!([
+        [0, null, "baseline"],
+        [0, "steady", "after"],
+        [1, null, "baseline"],
+        [1, "steady", "after"]
+    ]);
     assert_eq!(Value::from_iter(latencies), expected);
-    assert_eq!(data["latencies"][0]["points"][0], json!([50.0, 1.5, 1.25, 2.0]));
+    assert_eq!(
+        data["latencies"][0]["points"][0],
+        json!([50.0, 1.5, 1.25, 2.0])
+    );
 }
 
 #[test]
 fn an_empty_comparison_has_a_page() {
-    let nothing = crate::analyze::compare::compare(&[], crate::analyze::compare::Options::default());
-    let page = page(Content { findings: &nothing, plan: None, runs: None }, &[], &[]).unwrap();
-    assert!(page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare."));
+    let nothing =
+        crate::analyze::compare::compare(&[], crate::analyze::compare::Options::default());
+    let page = page(
+        Content {
+            findings: &nothing,
+            plan: None,
+            runs: None,
+        },
+        &[],
+        &[],
+    )
+    .unwrap();
+    assert!(
+        page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare.")
+    );
     assert!(!page.contains("<figure"), "there is nothing to draw");
 }
 
@@ -199,13 +365,21 @@ fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
     }
     let other = findings.metrics[2].clone();
     findings.metrics.resize(400, other);
-    findings.summary = vec!["A sentence of ordinary length about what differs between two cells.".repeat(2); 1_000];
+    findings.summary = vec![
+        "A sentence of ordinary length about what differs between two cells."
+            .repeat(2);
+        1_000
+    ];
     findings.warnings.clone_from(&findings.summary);
     let page = page_of(&findings);
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
-    for omitted in
-        ["50 more variants are", "3,000 more runs are", "388 more metrics are", "800 more sentences are", "801 more warnings are"]
-    {
+    for omitted in [
+        "50 more variants are",
+        "3,000 more runs are",
+        "388 more metrics are",
+        "800 more sentences are",
+        "801 more warnings are",
+    ] {
         assert!(page.contains(omitted), "{omitted} is not mentioned");
     }
     assert!(embedded_data(&page)["latencies_left_out"].as_u64() > Some(0));

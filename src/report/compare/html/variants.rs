@@ -15,46 +15,96 @@ use crate::report::text::table::{Table, Titled};
 const EXCLUDED_NAMED_MAX: usize = 5;
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let mut rows = Table::new(&["<variant", "<settings", "runs used", "<verdicts", "<excluded"]);
+    let mut rows = Table::new(&[
+        "<variant",
+        "<settings",
+        "runs used",
+        "<verdicts",
+        "<excluded",
+    ]);
     for variant in findings.variants.iter().take(VARIANTS_MAX) {
-        rows.row([variant.name.clone(), settings(variant), used_runs(variant), verdicts(variant), excluded_runs(variant)]);
+        rows.row([
+            variant.name.clone(),
+            settings(variant),
+            used_runs(variant),
+            verdicts(variant),
+            excluded_runs(variant),
+        ]);
     }
     html! {
-        (table(&Titled::new("Settings and runs; the first variant is the baseline", rows), TableAttrs::with_id("table-cells")))
+        (
+            table(
+                &Titled::new("Settings and runs; the first variant is the baseline", rows),
+                TableAttrs::with_id("table-cells")
+            )
+        )
         (more_variants(findings))
     }
 }
 
 pub(super) fn more_variants(findings: &ComparisonFindings) -> Markup {
-    more(findings.variants.len().saturating_sub(VARIANTS_MAX), "variants")
+    more(
+        findings.variants.len().saturating_sub(VARIANTS_MAX),
+        "variants",
+    )
 }
 
 fn settings(variant: &VariantFinding) -> String {
-    variant.settings.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+    variant
+        .settings
+        .iter()
+        .map(|(key, value)| format!("{key} = {value}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn verdicts(variant: &VariantFinding) -> String {
-    variant.verdicts.iter().map(|(verdict, count)| format!("{count} {verdict}")).collect::<Vec<_>>().join(", ")
+    variant
+        .verdicts
+        .iter()
+        .map(|(verdict, count)| format!("{count} {verdict}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 fn excluded_runs(variant: &VariantFinding) -> String {
-    let named = variant.left_out.iter().take(EXCLUDED_NAMED_MAX).map(|run| format!("{} {}", run.name, run.why));
+    let named = variant
+        .left_out
+        .iter()
+        .take(EXCLUDED_NAMED_MAX)
+        .map(|run| format!("{} {}", run.name, run.why));
     let more = variant.left_out.len().saturating_sub(EXCLUDED_NAMED_MAX);
-    named.chain((more > 0).then(|| format!("{more} more"))).collect::<Vec<_>>().join(", ")
+    named
+        .chain((more > 0).then(|| format!("{more} more")))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Each variant's cost against its benefit; empty if no variant has both values.
 pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
     let points = points(findings);
     let has_points = points.iter().any(|point| {
-        let costs = [&point.metadata_requests_per_second_per_1000_clients, &point.broker_cpu_percent];
-        costs.iter().any(|cost| cost.is_some()) && (point.seen_ms.is_some() || point.outage_ms.is_some())
+        let costs = [
+            &point.metadata_requests_per_second_per_1000_clients,
+            &point.broker_cpu_percent,
+        ];
+        costs.iter().any(|cost| cost.is_some())
+            && (point.seen_ms.is_some() || point.outage_ms.is_some())
     });
-    let mut rows = Table::new(&["<variant", "requests per 1,000 clients", "broker CPU", "time to see a change", "longest outage"]);
+    let mut rows = Table::new(&[
+        "<variant",
+        "requests per 1,000 clients",
+        "broker CPU",
+        "time to see a change",
+        "longest outage",
+    ]);
     for point in points.iter().take(VARIANTS_MAX) {
         rows.row([
             point.variant.to_owned(),
-            with_interval(Unit::PerSecond, point.metadata_requests_per_second_per_1000_clients.as_ref()),
+            with_interval(
+                Unit::PerSecond,
+                point.metadata_requests_per_second_per_1000_clients.as_ref(),
+            ),
             with_interval(Unit::Percent, point.broker_cpu_percent.as_ref()),
             with_interval(Unit::Ms, point.seen_ms.as_ref()),
             with_interval(Unit::Ms, point.outage_ms.as_ref()),
@@ -63,11 +113,19 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
     html! {
         @if has_points {
             p class="note" {
-                "Each point is a variant: left is cheaper, lower is faster. If the baseline window is too short, the request rate is "
-                "calculated from metadata.max.age.ms. Whiskers and brackets are 99 % confidence intervals; the "
+                "Each point is a variant: left is cheaper, lower is faster. If the baseline \
+                 window is too short, the request rate is "
+                "calculated from metadata.max.age.ms. Whiskers and brackets are 99 % confidence \
+                 intervals; the "
                 a href="#figures" { "metrics" } " show which differences are significant."
             }
-            (placeholder("curve", "Metadata request rate against outage and time to see a change", "compare.json"))
+            (
+                placeholder(
+                    "curve",
+                    "Metadata request rate against outage and time to see a change",
+                    "compare.json"
+                )
+            )
             (table(&Titled::new("Medians over runs", rows), TableAttrs::with_id("table-curve")))
             (more_variants(findings))
         }
@@ -75,7 +133,11 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
 }
 
 fn with_interval(unit: Unit, estimate: Option<&MedianEstimate>) -> String {
-    let Some(MedianEstimate { median, low, high }) = estimate else { return "unknown".to_owned() };
-    let bounds = low.zip(*high).map_or_else(String::new, |(low, high)| format!(" [{}, {}]", value(unit, low), value(unit, high)));
+    let Some(MedianEstimate { median, low, high }) = estimate else {
+        return "unknown".to_owned();
+    };
+    let bounds = low.zip(*high).map_or_else(String::new, |(low, high)| {
+        format!(" [{}, {}]", value(unit, low), value(unit, high))
+    });
     format!("{}{bounds}", value(unit, *median))
 }

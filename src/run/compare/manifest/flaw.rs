@@ -1,6 +1,7 @@
 //! Validates a manifest that parses but may have been edited.
 //!
-//! Directories are created, read and moved by the names in it, so no name may lead outside the comparison's directory.
+//! Directories are created, read and moved by the names in it, so no name may lead outside the
+//! comparison's directory.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path};
@@ -15,24 +16,40 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
         return Some("it has no runs".to_owned());
     }
     let of_run = |(position, run): (u32, &RunEntry)| {
-        let RunEntry { number, variant: cell, folder, .. } = run;
+        let RunEntry {
+            number,
+            variant: cell,
+            folder,
+            ..
+        } = run;
         if *number != position {
             return Some(format!("run {position} is numbered {number}"));
         }
         if *cell >= manifest.variants.len() {
-            return Some(format!("run {position} has variant index {cell}, but the number of variants is {}", manifest.variants.len()));
+            return Some(format!(
+                "run {position} has variant index {cell}, but the number of variants is {}",
+                manifest.variants.len()
+            ));
         }
         if !is_plain(folder) {
-            return Some(format!("the directory of run {position}, `{folder}`, is not a plain file name"));
+            return Some(format!(
+                "the directory of run {position}, `{folder}`, is not a plain file name"
+            ));
         }
         None
     };
-    (1..).zip(&manifest.runs).find_map(of_run).or_else(|| duplicate_folder(manifest))
+    (1..)
+        .zip(&manifest.runs)
+        .find_map(of_run)
+        .or_else(|| duplicate_folder(manifest))
 }
 
 fn duplicate_folder(manifest: &Manifest) -> Option<String> {
     let mut folders = BTreeSet::new();
-    let run = manifest.runs.iter().find(|run| !folders.insert(run.folder.as_str()))?;
+    let run = manifest
+        .runs
+        .iter()
+        .find(|run| !folders.insert(run.folder.as_str()))?;
     Some(format!("two runs share the directory `{}`", run.folder))
 }
 
@@ -56,15 +73,30 @@ mod tests {
         let rows: [Row; 8] = [
             (|manifest| manifest.variants.clear(), "it has no variants"),
             (|manifest| manifest.runs.clear(), "it has no runs"),
-            (|manifest| drop(manifest.runs.remove(1)), "run 2 is numbered 3"),
-            (|manifest| manifest.runs[0].variant = 7, "run 1 has variant index 7, but the number of variants is 1"),
+            (
+                |manifest| drop(manifest.runs.remove(1)),
+                "run 2 is numbered 3",
+            ),
+            (
+                |manifest| manifest.runs[0].variant = 7,
+                "run 1 has variant index 7, but the number of variants is 1",
+            ),
             (
                 |manifest| manifest.runs[1].folder = "../../precious".to_owned(),
                 "the directory of run 2, `../../precious`, is not a plain file name",
             ),
-            (|manifest| manifest.runs[1].folder = "..".to_owned(), "the directory of run 2, `..`, is not a plain file name"),
-            (|manifest| manifest.runs[1].folder = String::new(), "the directory of run 2, ``, is not a plain file name"),
-            (|manifest| manifest.runs[1].folder = "001".to_owned(), "two runs share the directory `001`"),
+            (
+                |manifest| manifest.runs[1].folder = "..".to_owned(),
+                "the directory of run 2, `..`, is not a plain file name",
+            ),
+            (
+                |manifest| manifest.runs[1].folder = String::new(),
+                "the directory of run 2, ``, is not a plain file name",
+            ),
+            (
+                |manifest| manifest.runs[1].folder = "001".to_owned(),
+                "two runs share the directory `001`",
+            ),
         ];
         for (damage, expected) in rows {
             let mut damaged = valid.clone();

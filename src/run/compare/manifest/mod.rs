@@ -1,4 +1,5 @@
-//! `comparison.json`: a comparison's definition and run order, from which it can be resumed and reported again.
+//! `comparison.json`: a comparison's definition and run order, from which it can be resumed and
+//! reported again.
 //!
 //! It does not record progress, which `state` derives from the runs' directories.
 
@@ -81,13 +82,25 @@ pub struct RunEntry {
 }
 
 impl Manifest {
-    /// The manifest of a new comparison. `seed` determines the run order and defaults to the plan's seed.
-    pub fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, variants: &[Variant]) -> Self {
+    /// The manifest of a new comparison. `seed` determines the run order and defaults to the plan's
+    /// seed.
+    pub fn of(
+        plan: &Scenario,
+        changes: &[Change],
+        repeats: u32,
+        seed: Option<u64>,
+        variants: &[Variant],
+    ) -> Self {
         let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
             let name = &variants[slot.variant].name;
             let is_control = slot.role == Role::Control;
-            RunEntry { number: slot.number, variant: slot.variant, role: slot.role, folder: folder_name(slot.number, name, is_control) }
+            RunEntry {
+                number: slot.number,
+                variant: slot.variant,
+                role: slot.role,
+                folder: folder_name(slot.number, name, is_control),
+            }
         };
         Self {
             format: FORMAT,
@@ -107,7 +120,10 @@ impl Manifest {
                     plan_sha256: variant.checked.plan.source.sha256.clone(),
                 })
                 .collect(),
-            runs: order(variants.len(), repeats, seed).into_iter().map(run).collect(),
+            runs: order(variants.len(), repeats, seed)
+                .into_iter()
+                .map(run)
+                .collect(),
             plan_text: secret::mask_plan(&plan.source.text),
         }
     }
@@ -120,14 +136,28 @@ impl Manifest {
         let path = folder.join(MANIFEST);
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
-            Err(error) if matches!(error.kind(), std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory) => return Ok(None),
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory
+                ) =>
+            {
+                return Ok(None);
+            }
             Err(source) => return Err(CompareError::File { path, source }),
         };
-        let invalid = |source| CompareError::Manifest { path: path.clone(), source };
+        let invalid = |source| CompareError::Manifest {
+            path: path.clone(),
+            source,
+        };
         // Checks the version first, because other formats may have other fields.
         let Versioned { format } = serde_json::from_str(&text).map_err(invalid)?;
         if format != FORMAT {
-            return Err(CompareError::Format { path, found: format, known: FORMAT });
+            return Err(CompareError::Format {
+                path,
+                found: format,
+                known: FORMAT,
+            });
         }
         let manifest: Self = serde_json::from_str(&text).map_err(invalid)?;
         match flaw(&manifest) {
@@ -142,48 +172,106 @@ impl Manifest {
     /// If the file cannot be written.
     pub fn write(&self, folder: &Path) -> Result<(), CompareError> {
         let path = folder.join(MANIFEST);
-        let text = serde_json::to_string_pretty(self).map_err(|source| CompareError::Manifest { path: path.clone(), source })? + "\n";
+        let text = serde_json::to_string_pretty(self).map_err(|source| CompareError::Manifest {
+            path: path.clone(),
+            source,
+        })? + "\n";
         Ok(replace(&path, text.as_bytes())?)
     }
 
-    /// This manifest with the node commands of one of these texts in its plan, if that gives the plan that it was started with.
+    /// This manifest with the node commands of one of these texts in its plan, if that gives the
+    /// plan that it was started with.
     pub(crate) fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
-        let is_original = |text: &String| plan::read(&self.plan_path, text).is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256);
-        let restored = sources.into_iter().filter_map(|source| secret::restore_node_commands(&self.plan_text, &source)).find(is_original);
-        Self { plan_text: restored.unwrap_or_else(|| self.plan_text.clone()), ..self.clone() }
+        let is_original = |text: &String| {
+            plan::read(&self.plan_path, text)
+                .is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256)
+        };
+        let restored = sources
+            .into_iter()
+            .filter_map(|source| secret::restore_node_commands(&self.plan_text, &source))
+            .find(is_original);
+        Self {
+            plan_text: restored.unwrap_or_else(|| self.plan_text.clone()),
+            ..self.clone()
+        }
     }
 
-    /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this version would vary it differently.
+    /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this
+    /// version would vary it differently.
     pub fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
         let variants = vary::stored_variants(&self.plan_path, &self.plan_text, &self.changes)?;
-        let base = plan::read(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
+        let base = plan::read(&self.plan_path, &self.plan_text)
+            .map_err(VaryError::from)?
+            .plan;
         if base.source.sha256 != self.plan_sha256 {
             if self.plan_text.contains("***") {
-                let why = format!("secrets are masked in the stored plan; repeat the original command with --out {}", folder.display());
-                return Err(VaryError::Unfit { change: "--resume".to_owned(), why }.into());
+                let why = format!(
+                    "secrets are masked in the stored plan; repeat the original command with \
+                     --out {}",
+                    folder.display()
+                );
+                return Err(VaryError::Unfit {
+                    change: "--resume".to_owned(),
+                    why,
+                }
+                .into());
             }
-            return Err(CompareError::Flawed { path: folder.join(MANIFEST), what: "the text of its plan was changed".to_owned() });
+            return Err(CompareError::Flawed {
+                path: folder.join(MANIFEST),
+                what: "the text of its plan was changed".to_owned(),
+            });
         }
         let variants = self.variants_for_resume(&base, &self.changes, variants);
-        match Self::of(&base, &self.changes, self.repeats, Some(self.seed), &variants).differs(self) {
-            Some(_) => Err(CompareError::VariedDifferently { folder: folder.to_owned(), chaos: self.chaos.clone() }),
+        match Self::of(
+            &base,
+            &self.changes,
+            self.repeats,
+            Some(self.seed),
+            &variants,
+        )
+        .differs(self)
+        {
+            Some(_) => Err(CompareError::VariedDifferently {
+                folder: folder.to_owned(),
+                chaos: self.chaos.clone(),
+            }),
             None => Ok(variants),
         }
     }
 
-    /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
-    pub(crate) fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
+    /// The variants to resume with: as the first release built them if their hashes match the
+    /// stored ones, otherwise `cells`.
+    pub(crate) fn variants_for_resume(
+        &self,
+        plan: &Scenario,
+        changes: &[Change],
+        variants: Vec<Variant>,
+    ) -> Vec<Variant> {
         let hashes = || self.variants.iter().map(|variant| &variant.plan_sha256);
-        let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|variant| &variant.checked.plan.source.sha256));
+        let are_stored = |variants: &Vec<Variant>| {
+            hashes().eq(variants
+                .iter()
+                .map(|variant| &variant.checked.plan.source.sha256))
+        };
         if are_stored(&variants) {
             return variants;
         }
-        vary::released_variants(&plan.source.path, &plan.source.text, changes).ok().filter(are_stored).unwrap_or(variants)
+        vary::released_variants(&plan.source.path, &plan.source.text, changes)
+            .ok()
+            .filter(are_stored)
+            .unwrap_or(variants)
     }
 
-    /// Describes how the started comparison `stored` differs from this one; `None` if it is the same and can be resumed.
+    /// Describes how the started comparison `stored` differs from this one; `None` if it is the
+    /// same and can be resumed.
     pub(crate) fn differs(&self, stored: &Self) -> Option<String> {
-        let changes = |changes: &[Change]| changes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+        let changes = |changes: &[Change]| {
+            changes
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
         if self.plan_sha256 != stored.plan_sha256 {
             return Some(format!("the text of the plan ({})", stored.plan_path));
         }
@@ -196,25 +284,56 @@ impl Manifest {
         if self.seed != stored.seed {
             return Some(format!("--seed {}", stored.seed));
         }
-        let is_same = self.variants == stored.variants && self.runs == stored.runs && self.one_cluster == stored.one_cluster;
-        (!is_same).then(|| format!("the runs scheduled by version {} for the same arguments", stored.chaos))
+        let is_same = self.variants == stored.variants
+            && self.runs == stored.runs
+            && self.one_cluster == stored.one_cluster;
+        (!is_same).then(|| {
+            format!(
+                "the runs scheduled by version {} for the same arguments",
+                stored.chaos
+            )
+        })
     }
 }
 
-/// Whether the variants can share a cluster: they all specify the same one, and no plan changes it permanently.
+/// Whether the variants can share a cluster: they all specify the same one, and no plan changes it
+/// permanently.
 fn can_share(variants: &[Variant]) -> bool {
     let specs = variants.iter().map(|variant| &variant.checked.plan.cluster);
-    variants.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
+    variants.first().is_some_and(|first| {
+        specs
+            .into_iter()
+            .all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable())
+    })
 }
 
-/// A directory name that sorts in run order, identifies the variant, and is valid on every file system.
+/// A directory name that sorts in run order, identifies the variant, and is valid on every file
+/// system.
 fn folder_name(number: u32, cell: &str, is_control: bool) -> String {
-    let plain = |c: char| if c.is_ascii_alphanumeric() || matches!(c, '_' | '.') { c } else { '-' };
+    let plain = |c: char| {
+        if c.is_ascii_alphanumeric() || matches!(c, '_' | '.') {
+            c
+        } else {
+            '-'
+        }
+    };
     let words: String = cell.chars().map(plain).collect();
     let words: Vec<&str> = words.split('-').filter(|word| !word.is_empty()).collect();
     let slug: String = words.join("-").chars().take(SLUG_CHARACTERS_MAX).collect();
-    let parts = [format!("{number:03}"), slug, if is_control { "control".to_owned() } else { String::new() }];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("-")
+    let parts = [
+        format!("{number:03}"),
+        slug,
+        if is_control {
+            "control".to_owned()
+        } else {
+            String::new()
+        },
+    ];
+    parts
+        .into_iter()
+        .filter(|part| !part.is_empty())
+        .collect::<Vec<_>>()
+        .join("-")
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Cases in which the real clients run against the programmed broker.
 //!
-//! A new producer needs 9 ms before it can send: ApiVersions (2 ms) and Metadata (5 ms) at the bootstrap server, and ApiVersions at the
-//! leader. A Fetch response takes 7 ms. Records have 100 bytes unless a case says otherwise.
+//! A new producer needs 9 ms before it can send: ApiVersions (2 ms) and Metadata (5 ms) at the
+//! bootstrap server, and ApiVersions at the leader. A Fetch response takes 7 ms. Records have 100
+//! bytes unless a case says otherwise.
 
 use std::time::Duration;
 
@@ -22,8 +23,8 @@ fn phases(warmup: &str, steady: &str, recovery: &str) -> String {
 fn producers(name: &str, keys: &str, config: &str) -> String {
     let separator = if config.is_empty() { "" } else { ", " };
     format!(
-        "[[producers]]\nname = '{name}'\ntopics = ['t']\n{keys}\n\
-         config = {{ 'linger.ms' = 0, 'enable.idempotence' = false{separator}{config} }}\n"
+        "[[producers]]\nname = '{name}'\ntopics = ['t']\n{keys}\nconfig = {{ 'linger.ms' = 0, \
+         'enable.idempotence' = false{separator}{config} }}\n"
     )
 }
 
@@ -32,29 +33,53 @@ fn requesters(count: u32, rate: &str) -> String {
 }
 
 fn delayed(ms: u64) -> Program {
-    Program { delay: Duration::from_millis(ms), ..Program::default() }
+    Program {
+        delay: Duration::from_millis(ms),
+        ..Program::default()
+    }
 }
 
 /// 1,000 records per second.
 fn limited() -> Program {
-    Program { per_record: Duration::from_millis(1), ..Program::default() }
+    Program {
+        per_record: Duration::from_millis(1),
+        ..Program::default()
+    }
 }
 
 fn experiment(plan: &[&str], broker: Program) -> Experiment {
-    Experiment { plan: plan.concat(), broker, ..Experiment::default() }
+    Experiment {
+        plan: plan.concat(),
+        broker,
+        ..Experiment::default()
+    }
 }
 
 fn baseline_response_bytes(exchange: &Exchange) -> usize {
-    if (0..10_000).contains(&(exchange.at_ms + 5)) { exchange.response_bytes } else { 0 }
+    if (0..10_000).contains(&(exchange.at_ms + 5)) {
+        exchange.response_bytes
+    } else {
+        0
+    }
 }
 
-/// 15 s at 100 records/s. The last two records are acknowledged after the load. The producer refreshes its metadata 2 s after
-/// each response. That response waits behind the one to the last Produce request, which from the second refresh on is 3 ms old.
+/// 15 s at 100 records/s. The last two records are acknowledged after the load. The producer
+/// refreshes its metadata 2 s after each response. That response waits behind the one to the last
+/// Produce request, which from the second refresh on is 3 ms old.
 pub(super) fn a_steady_load() -> Case {
     Case {
         record: || {
             let group = producers("g", "rate = '100/s'", "'metadata.max.age.ms' = 2000");
-            experiment(&[&phases("2s", "10s", "3s"), &group, CONSUMER, &requesters(2, "5/s")], delayed(23)).record()
+            experiment(
+                &[
+                    &phases("2s", "10s", "3s"),
+                    &group,
+                    CONSUMER,
+                    &requesters(2, "5/s"),
+                ],
+                delayed(23),
+            )
+            .record()
         },
         answers: vec![
             is("records.due", 1_500),
@@ -89,17 +114,29 @@ pub(super) fn a_steady_load() -> Case {
             is("metadata-requests.per-second", 0.5),
             is("metadata-requests.per-second-per-1000-clients", 500),
             is("metadata-requests.round-trip.p50", 23 - 3),
-            counted("metadata-requests.request-bytes", |served| served.sum("g", |exchange| exchange.request_bytes)),
-            counted("metadata-requests.response-bytes", |served| served.sum("g", |exchange| exchange.response_bytes)),
-            counted("metadata-requests.response-bytes-per-second", |served| served.sum("g", baseline_response_bytes) / 10.0),
+            counted("metadata-requests.request-bytes", |served| {
+                served.sum("g", |exchange| exchange.request_bytes)
+            }),
+            counted("metadata-requests.response-bytes", |served| {
+                served.sum("g", |exchange| exchange.response_bytes)
+            }),
+            counted("metadata-requests.response-bytes-per-second", |served| {
+                served.sum("g", baseline_response_bytes) / 10.0
+            }),
             counted("requesters.sent", |served| served.sum("r", |_| 1)),
             is("requesters.ok", 150),
             is("requesters.per-second", 10),
             is("requesters.per-second-per-1000-clients", 5_000),
             is("requesters.round-trip.max", 5),
-            counted("requesters.request-bytes", |served| served.sum("r", |exchange| exchange.request_bytes)),
-            counted("requesters.response-bytes", |served| served.sum("r", |exchange| exchange.response_bytes)),
-            counted("requesters.response-bytes-per-second", |served| served.sum("r", baseline_response_bytes) / 10.0),
+            counted("requesters.request-bytes", |served| {
+                served.sum("r", |exchange| exchange.request_bytes)
+            }),
+            counted("requesters.response-bytes", |served| {
+                served.sum("r", |exchange| exchange.response_bytes)
+            }),
+            counted("requesters.response-bytes-per-second", |served| {
+                served.sum("r", baseline_response_bytes) / 10.0
+            }),
         ],
         summary: &[
             "p PASS",
@@ -112,10 +149,20 @@ pub(super) fn a_steady_load() -> Case {
     }
 }
 
-/// Each record waits behind a full buffer of 1,000, and the first of a batch also for 10 ms before it. The drain takes one more second.
+/// Each record waits behind a full buffer of 1,000, and the first of a batch also for 10 ms before
+/// it. The drain takes one more second.
 pub(super) fn the_maximum_rate_with_a_full_buffer() -> Case {
     Case {
-        record: || experiment(&[&phases("2s", "10s", "0s"), &producers("g", "rate = 'max'", SMALL_BUFFER)], limited()).record(),
+        record: || {
+            experiment(
+                &[
+                    &phases("2s", "10s", "0s"),
+                    &producers("g", "rate = 'max'", SMALL_BUFFER),
+                ],
+                limited(),
+            )
+            .record()
+        },
         answers: vec![
             is("records.ok-per-second", 1_000),
             unknown("records.ok-per-second").during("after"),
@@ -126,20 +173,33 @@ pub(super) fn the_maximum_rate_with_a_full_buffer() -> Case {
             is("blocked.memory", 12_009 - 7),
         ],
         summary: &[
-            "Throughput 1,000 records/s (100.0 kB/s) in the baseline Latency p50 1.00 s, p99 1.01 s, max 1.01 s in the baseline",
+            "Throughput 1,000 records/s (100.0 kB/s) in the baseline Latency p50 1.00 s, p99 1.01 \
+             s, max 1.01 s in the baseline",
             // This harness measures no idle round trip, and requests that wait do not show why.
             "Limit unknown: the observations do not show it;",
         ],
     }
 }
 
-/// The last of 2,500 records is acknowledged after 2,509 ms. The rest of the baseline does not lower the rate.
+/// The last of 2,500 records is acknowledged after 2,509 ms. The rest of the baseline does not
+/// lower the rate.
 pub(super) fn a_number_of_records() -> Case {
     Case {
         record: || {
-            experiment(&[&phases("0s", "10s", "0s"), &producers("g", "rate = 'max'\nrecords = 2500", SMALL_BUFFER)], limited()).record()
+            experiment(
+                &[
+                    &phases("0s", "10s", "0s"),
+                    &producers("g", "rate = 'max'\nrecords = 2500", SMALL_BUFFER),
+                ],
+                limited(),
+            )
+            .record()
         },
-        answers: vec![is("records.due", 2_500), is("records.ok", 2_500), is("records.ok-per-second", 2_500.0 / 2.509)],
+        answers: vec![
+            is("records.due", 2_500),
+            is("records.ok", 2_500),
+            is("records.ok-per-second", 2_500.0 / 2.509),
+        ],
         summary: &["Throughput 996 records/s"],
     }
 }
@@ -148,32 +208,60 @@ pub(super) fn a_number_of_records() -> Case {
 pub(super) fn a_schedule() -> Case {
     Case {
         record: || {
-            let load = "rate = '200/s'\nschedule = [{ for = '1s', level = 1 }, { for = '4s', level = 0.25 }]";
-            experiment(&[&phases("0s", "10s", "0s"), &producers("g", load, ""), CONSUMER, "fan-out = 3\n"], delayed(1)).record()
+            let load = "rate = '200/s'\nschedule = [{ for = '1s', level = 1 }, { for = '4s', \
+                        level = 0.25 }]";
+            experiment(
+                &[
+                    &phases("0s", "10s", "0s"),
+                    &producers("g", load, ""),
+                    CONSUMER,
+                    "fan-out = 3\n",
+                ],
+                delayed(1),
+            )
+            .record()
         },
-        answers: vec![is("records.due", 800), is("records.ok-per-second", 80), is("consumers.records-per-second", 240)],
+        answers: vec![
+            is("records.due", 800),
+            is("records.ok-per-second", 80),
+            is("consumers.records-per-second", 240),
+        ],
         summary: &["Consumers 2,400 records read; they followed at 80 records/s"],
     }
 }
 
-/// 1,500 records/s for a capacity of 1,000. Record N is due after N / 1.5 ms and acknowledged after N + 9 ms, give or take its batch, so
-/// the baseline has the records from 1,991 to 11,991. The drain takes 6 s, in which the requesters have ended.
+/// 1,500 records/s for a capacity of 1,000. Record N is due after N / 1.5 ms and acknowledged after
+/// N + 9 ms, give or take its batch, so the baseline has the records from 1,991 to 11,991. The
+/// drain takes 6 s, in which the requesters have ended.
 pub(super) fn an_overload() -> Case {
     let latency = |record: f64| 9.0 + record / 3.0;
     Case {
         record: || {
             let group = producers("g", "rate = '1500/s'", SMALL_BUFFER);
-            experiment(&[&phases("2s", "10s", "0s"), &group, CONSUMER, &requesters(1, "10/s")], limited()).record()
+            experiment(
+                &[
+                    &phases("2s", "10s", "0s"),
+                    &group,
+                    CONSUMER,
+                    &requesters(1, "10/s"),
+                ],
+                limited(),
+            )
+            .record()
         },
         answers: vec![
             is("records.due", 18_000),
             is("records.ok", 18_000),
             is("records.ok-per-second", 1_000).within(1),
-            is("records.ok-per-second", 11_991.0 / 12.0).during("run").within(1),
+            is("records.ok-per-second", 11_991.0 / 12.0)
+                .during("run")
+                .within(1),
             unknown("records.ok-per-second").during("after"),
             is("latency.p50", latency(6_991.0)).within(10),
             is("latency.p99", latency(11_891.0)).within(10),
-            is("latency.max", latency(18_000.0)).during("after").within(10),
+            is("latency.max", latency(18_000.0))
+                .during("after")
+                .within(10),
             is("service.p50", 1_000),
             is("end-to-end.p50", latency(6_991.0) + 7.0).within(10),
             is("end-to-end.p99", latency(11_891.0) + 7.0).within(10),
@@ -181,7 +269,8 @@ pub(super) fn an_overload() -> Case {
             is("outage.max", 0).during("run"),
         ],
         summary: &[
-            // The first record of the last batch is due after 11,993 ms, and acknowledged after 18,009 ms.
+            // The first record of the last batch is due after 11,993 ms, and acknowledged after
+            // 18,009 ms.
             "record of `g` waited 6.02 s while others were acknowledged",
             "Throughput 1,000 records/s (100.0 kB/s) in the baseline",
             "Latency p50 * s, p99 * s, max * s; end-to-end p99 * s in the baseline",
@@ -190,13 +279,21 @@ pub(super) fn an_overload() -> Case {
     }
 }
 
-/// The broker stalls from 6,005 to 8,005 ms. The five requests in flight, from 6,010 ms on, are acknowledged at 8,008 ms, and the records
-/// behind them at 8,011 ms. The load ends at 9,505 ms, so 451 records are due after the baseline.
+/// The broker stalls from 6,005 to 8,005 ms. The five requests in flight, from 6,010 ms on, are
+/// acknowledged at 8,008 ms, and the records behind them at 8,011 ms. The load ends at 9,505 ms, so
+/// 451 records are due after the baseline.
 pub(super) fn a_stall() -> Case {
     Case {
         record: || {
             let group = producers("g", "rate = '100/s'", "'batch.size' = 100000");
-            experiment(&[&phases("2s", "5s", "1500ms"), &group], Program { stall_ms: 6_005..8_005, ..delayed(3) }).record()
+            experiment(
+                &[&phases("2s", "5s", "1500ms"), &group],
+                Program {
+                    stall_ms: 6_005..8_005,
+                    ..delayed(3)
+                },
+            )
+            .record()
         },
         answers: vec![
             is("outage.max", 8_008 - 6_010),
@@ -234,8 +331,20 @@ pub(super) fn failures_and_damage() -> Case {
                 (5_000..5_030, Fault::AppendAndReject(INVALID_RECORD)),
                 (8_000..8_010, Fault::Overtake),
             ];
-            let plan = [&*phases("2s", "10s", "0s"), &producers("g", "rate = '100/s'", "retries = 0"), &requesters(1, "10/s")];
-            experiment(&plan, Program { faults, disconnect_ms: 9_000..9_010, ..delayed(3) }).record()
+            let plan = [
+                &*phases("2s", "10s", "0s"),
+                &producers("g", "rate = '100/s'", "retries = 0"),
+                &requesters(1, "10/s"),
+            ];
+            experiment(
+                &plan,
+                Program {
+                    faults,
+                    disconnect_ms: 9_000..9_010,
+                    ..delayed(3)
+                },
+            )
+            .record()
         },
         answers: vec![
             // The 7 are the indeterminate records that are not in the log.
@@ -255,7 +364,8 @@ pub(super) fn failures_and_damage() -> Case {
         ],
         summary: &[
             "FAIL: 5 records of `g` were lost",
-            "Records 1,140 acknowledged, 33 failed, 5 lost, 4 duplicated, 1 reordered; 27 indeterminate (7 not in the log)",
+            "Records 1,140 acknowledged, 33 failed, 5 lost, 4 duplicated, 1 reordered; 27 \
+             indeterminate (7 not in the log)",
             "Throughput 94 records/s (9.4 kB/s) in the baseline",
         ],
     }
@@ -266,7 +376,17 @@ pub(super) fn every_record_is_rejected() -> Case {
     Case {
         record: || {
             let faults = vec![(i64::MIN..i64::MAX, Fault::Reject(INVALID_RECORD))];
-            experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
+            experiment(
+                &[
+                    &phases("1s", "3s", "0s"),
+                    &producers("g", "rate = '100/s'", ""),
+                ],
+                Program {
+                    faults,
+                    ..delayed(3)
+                },
+            )
+            .record()
         },
         answers: vec![is("records.failed", 400), is("records.ok", 0)],
         summary: &[
@@ -280,16 +400,37 @@ pub(super) fn every_record_is_rejected() -> Case {
 pub(super) fn corrupt_and_foreign_records() -> Case {
     Case {
         record: || {
-            let faults = vec![(1_000..1_020, Fault::Corrupt), (2_000..2_060, Fault::AddForeign)];
-            experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
+            let faults = vec![
+                (1_000..1_020, Fault::Corrupt),
+                (2_000..2_060, Fault::AddForeign),
+            ];
+            experiment(
+                &[
+                    &phases("1s", "3s", "0s"),
+                    &producers("g", "rate = '100/s'", ""),
+                ],
+                Program {
+                    faults,
+                    ..delayed(3)
+                },
+            )
+            .record()
         },
         // The original of a corrupt record is absent.
-        answers: vec![is("records.corrupt", 2), is("records.lost", 2), is("records.found", 400 - 2), is("records.foreign", 6)],
-        summary: &["Records 400 acknowledged, 0 failed, 2 lost, 0 duplicated, 0 reordered, 2 corrupt"],
+        answers: vec![
+            is("records.corrupt", 2),
+            is("records.lost", 2),
+            is("records.found", 400 - 2),
+            is("records.foreign", 6),
+        ],
+        summary: &[
+            "Records 400 acknowledged, 0 failed, 2 lost, 0 duplicated, 0 reordered, 2 corrupt",
+        ],
     }
 }
 
-/// Producer N of 10 starts after N seconds, and sends 10 records/s. The last two records are acknowledged after the load.
+/// Producer N of 10 starts after N seconds, and sends 10 records/s. The last two records are
+/// acknowledged after the load.
 pub(super) fn a_ramp_without_warm_up_or_recovery() -> Case {
     Case {
         record: || {
@@ -305,13 +446,26 @@ pub(super) fn a_ramp_without_warm_up_or_recovery() -> Case {
             is("first-ack.median", 9 + 23),
         ],
         // Sizes are rounded down.
-        summary: &["Records 550 acknowledged,", "Throughput 55 records/s (5.4 kB/s) in the baseline", "Metadata 10 requests, peak 1/s"],
+        summary: &[
+            "Records 550 acknowledged,",
+            "Throughput 55 records/s (5.4 kB/s) in the baseline",
+            "Metadata 10 requests, peak 1/s",
+        ],
     }
 }
 
 pub(super) fn a_baseline_of_zero_length() -> Case {
     Case {
-        record: || experiment(&[&phases("1500ms", "0s", "5s"), &producers("g", "rate = '100/s'", "")], delayed(23)).record(),
+        record: || {
+            experiment(
+                &[
+                    &phases("1500ms", "0s", "5s"),
+                    &producers("g", "rate = '100/s'", ""),
+                ],
+                delayed(23),
+            )
+            .record()
+        },
         answers: vec![
             unknown("records.ok-per-second"),
             unknown("latency.p99"),
@@ -319,7 +473,8 @@ pub(super) fn a_baseline_of_zero_length() -> Case {
             is("records.ok-per-second", 100).during("after"),
         ],
         summary: &[
-            "Throughput 100 records/s (10.0 kB/s) after the warm-up Latency p50 23.0 ms, p99 23.0 ms, max 23.0 ms after the warm-up",
+            "Throughput 100 records/s (10.0 kB/s) after the warm-up Latency p50 23.0 ms, p99 23.0 \
+             ms, max 23.0 ms after the warm-up",
         ],
     }
 }
@@ -329,9 +484,20 @@ pub(super) fn several_groups_on_two_workers() -> Case {
     Case {
         record: || {
             let small = producers("small", "count = 4\nrate = '25/s'", "");
-            let large = producers("large", "count = 2\nrate = '100/s'\nrecord = { size = '1000 B' }", "");
+            let large = producers(
+                "large",
+                "count = 2\nrate = '100/s'\nrecord = { size = '1000 B' }",
+                "",
+            );
             let early = producers("early", "rate = '20/s'\nactive = { until = '3s' }", "");
-            Experiment { workers: 2, ..experiment(&[&phases("1s", "4s", "1s"), &small, &large, &early], delayed(23)) }.record()
+            Experiment {
+                workers: 2,
+                ..experiment(
+                    &[&phases("1s", "4s", "1s"), &small, &large, &early],
+                    delayed(23),
+                )
+            }
+            .record()
         },
         answers: vec![
             is("records.ok", 600 + 1_200 + 60),
@@ -356,8 +522,18 @@ pub(super) fn several_groups_on_two_workers() -> Case {
 pub(super) fn an_interrupted_run() -> Case {
     Case {
         record: || {
-            let experiment = experiment(&[&phases("2s", "10s", "3s"), &producers("g", "rate = '100/s'", "")], delayed(23));
-            Experiment { interrupted_after: Some(Duration::from_millis(4_505)), ..experiment }.record()
+            let experiment = experiment(
+                &[
+                    &phases("2s", "10s", "3s"),
+                    &producers("g", "rate = '100/s'", ""),
+                ],
+                delayed(23),
+            );
+            Experiment {
+                interrupted_after: Some(Duration::from_millis(4_505)),
+                ..experiment
+            }
+            .record()
         },
         answers: vec![
             is("records.due", 651),
@@ -367,17 +543,32 @@ pub(super) fn an_interrupted_run() -> Case {
             unknown("records.ok-per-second").during("after"),
             unknown("records.lost"),
         ],
-        summary: &["p INTERRUPTED:", "Records 649 acknowledged, 0 failed;", "Throughput 100 records/s (10.0 kB/s) in the baseline"],
+        summary: &[
+            "p INTERRUPTED:",
+            "Records 649 acknowledged, 0 failed;",
+            "Throughput 100 records/s (10.0 kB/s) in the baseline",
+        ],
     }
 }
 
 pub(super) fn too_few_records_for_a_p99() -> Case {
     Case {
-        record: || experiment(&[&phases("1s", "4s", "0s"), &producers("g", "rate = '5/s'", ""), CONSUMER], delayed(23)).record(),
+        record: || {
+            experiment(
+                &[
+                    &phases("1s", "4s", "0s"),
+                    &producers("g", "rate = '5/s'", ""),
+                    CONSUMER,
+                ],
+                delayed(23),
+            )
+            .record()
+        },
         answers: vec![is("records.ok-per-second", 5), is("latency.p99", 23)],
         summary: &[
             "Throughput 5.0 records/s (500 B/s) in the baseline",
-            "Latency p50 23.0 ms, max 23.0 ms of 20 records; end-to-end max 7.00 ms of 20 records in the baseline",
+            "Latency p50 23.0 ms, max 23.0 ms of 20 records; end-to-end max 7.00 ms of 20 records \
+             in the baseline",
         ],
     }
 }

@@ -1,8 +1,9 @@
-//! A known answer for every metric and for every number of the summary. Each expected value comes from arithmetic or from the fake
-//! broker's own counts.
+//! A known answer for every metric and for every number of the summary. Each expected value comes
+//! from arithmetic or from the fake broker's own counts.
 //!
-//! The cases of `driven` run the real engine, recorder, audit and analysis against a programmed broker in virtual time. Those of
-//! `constructed` build the events that such a run cannot produce. Every case must also satisfy the invariants of a stored run.
+//! The cases of `driven` run the real engine, recorder, audit and analysis against a programmed
+//! broker in virtual time. Those of `constructed` build the events that such a run cannot produce.
+//! Every case must also satisfy the invariants of a stored run.
 
 mod broker;
 mod constructed;
@@ -29,7 +30,8 @@ const HISTOGRAM_ERROR: f64 = 0.001;
 struct Case {
     record: fn() -> Recording,
     answers: Vec<Answer>,
-    /// Consecutive parts of the summary, whatever its line breaks. `*` stands for a number that an answer gives only within a margin.
+    /// Consecutive parts of the summary, whatever its line breaks. `*` stands for a number that an
+    /// answer gives only within a margin.
     summary: &'static [&'static str],
 }
 
@@ -57,7 +59,13 @@ enum Expected {
 }
 
 fn answer(metric: &str, expected: Expected) -> Answer {
-    Answer { metric: metric.to_owned(), group: None, window: None, expected, margin: 0.0 }
+    Answer {
+        metric: metric.to_owned(),
+        group: None,
+        window: None,
+        expected,
+        margin: 0.0,
+    }
 }
 
 fn is(metric: &str, value: impl Into<f64>) -> Answer {
@@ -74,19 +82,29 @@ fn unknown(metric: &str) -> Answer {
 
 impl Answer {
     fn of(self, group: &'static str) -> Self {
-        Self { group: Some(group), ..self }
+        Self {
+            group: Some(group),
+            ..self
+        }
     }
 
     fn during(self, window: &'static str) -> Self {
-        Self { window: Some(window), ..self }
+        Self {
+            window: Some(window),
+            ..self
+        }
     }
 
     fn within(self, margin: impl Into<f64>) -> Self {
-        Self { margin: margin.into(), ..self }
+        Self {
+            margin: margin.into(),
+            ..self
+        }
     }
 }
 
-/// Writes the events into a results directory, checks its invariants, and returns its analysis and summary.
+/// Writes the events into a results directory, checks its invariants, and returns its analysis and
+/// summary.
 fn analysed(events: &[TimedEvent]) -> (Analysis, String) {
     let folder = tempfile::tempdir().unwrap();
     let mut results = Results::create(RunFolder::exactly(folder.path()).unwrap()).unwrap();
@@ -103,42 +121,83 @@ fn analysed(events: &[TimedEvent]) -> (Analysis, String) {
 fn wrong_answers(analysis: &Analysis, answers: &[Answer], served: &Served) -> Vec<String> {
     let metrics = analysis.metrics(&analysis.finish());
     let mut wrong = Vec::new();
-    for Answer { metric, group, window, expected, margin } in answers {
-        let info = MetricId::find(metric).unwrap_or_else(|| panic!("no metric {metric}")).info();
+    for Answer {
+        metric,
+        group,
+        window,
+        expected,
+        margin,
+    } in answers
+    {
+        let info = MetricId::find(metric)
+            .unwrap_or_else(|| panic!("no metric {metric}"))
+            .info();
         let window = window.map_or_else(|| info.window.clone(), Window::read);
         let key = (info.metric, *group, &window);
-        let found = metrics.iter().find(|entry| (entry.key.metric, entry.key.group.as_deref(), &entry.key.window) == key);
-        let found = found.unwrap_or_else(|| panic!("the run does not list {key:?}")).value.clone();
+        let found = metrics.iter().find(|entry| {
+            (
+                entry.key.metric,
+                entry.key.group.as_deref(),
+                &entry.key.window,
+            ) == key
+        });
+        let found = found
+            .unwrap_or_else(|| panic!("the run does not list {key:?}"))
+            .value
+            .clone();
         let expected = match expected {
             Expected::Value(value) => Some(*value),
             Expected::Counted(count) => Some(count(served)),
             Expected::Unknown => None,
         };
         // Outages and other whole milliseconds are exact.
-        let is_from_histogram = info.unit == Unit::Ms && found.as_ref().is_ok_and(|value| value.fract() != 0.0);
+        let is_from_histogram =
+            info.unit == Unit::Ms && found.as_ref().is_ok_and(|value| value.fract() != 0.0);
         let is_right = match (&found, expected) {
             (Ok(found), Some(expected)) => {
-                (found - expected).abs() <= margin + expected.abs() * if is_from_histogram { HISTOGRAM_ERROR } else { 1e-12 }
+                (found - expected).abs()
+                    <= margin
+                        + expected.abs()
+                            * if is_from_histogram {
+                                HISTOGRAM_ERROR
+                            } else {
+                                1e-12
+                            }
             }
             (found, expected) => found.is_err() && expected.is_none(),
         };
         if !is_right {
-            wrong.push(format!("{metric} of {group:?} in {window} is {found:?}, not {expected:?}"));
+            wrong.push(format!(
+                "{metric} of {group:?} in {window} is {found:?}, not {expected:?}"
+            ));
         }
     }
     wrong
 }
 
 fn contains(summary: &str, part: &str) -> bool {
-    let (words, wanted): (Vec<&str>, Vec<&str>) = (summary.split_whitespace().collect(), part.split_whitespace().collect());
-    words.windows(wanted.len()).any(|words| words.iter().zip(&wanted).all(|(word, wanted)| word == wanted || *wanted == "*"))
+    let (words, wanted): (Vec<&str>, Vec<&str>) = (
+        summary.split_whitespace().collect(),
+        part.split_whitespace().collect(),
+    );
+    words.windows(wanted.len()).any(|words| {
+        words
+            .iter()
+            .zip(&wanted)
+            .all(|(word, wanted)| word == wanted || *wanted == "*")
+    })
 }
 
 fn check(case: &Case) {
     let Recording { events, served } = (case.record)();
     let (analysis, summary) = analysed(&events);
     let mut wrong = wrong_answers(&analysis, &case.answers, &served);
-    wrong.extend(case.summary.iter().filter(|part| !contains(&summary, part)).map(|part| format!("the summary lacks: {part}")));
+    wrong.extend(
+        case.summary
+            .iter()
+            .filter(|part| !contains(&summary, part))
+            .map(|part| format!("the summary lacks: {part}")),
+    );
     assert!(wrong.is_empty(), "{}\n\n{summary}", wrong.join("\n"));
 }
 
@@ -184,9 +243,15 @@ cases![
 #[test]
 fn every_metric_has_a_known_answer() {
     let answers = all_cases().into_iter().flat_map(|case| case.answers);
-    let known: BTreeSet<String> =
-        answers.filter(|answer| !matches!(answer.expected, Expected::Unknown)).map(|answer| answer.metric).collect();
-    let missing: Vec<&str> = MetricId::all().iter().map(|info| info.name).filter(|name| !known.contains(*name)).collect();
+    let known: BTreeSet<String> = answers
+        .filter(|answer| !matches!(answer.expected, Expected::Unknown))
+        .map(|answer| answer.metric)
+        .collect();
+    let missing: Vec<&str> = MetricId::all()
+        .iter()
+        .map(|info| info.name)
+        .filter(|name| !known.contains(*name))
+        .collect();
     assert!(missing.is_empty(), "add a case for {missing:?}");
 }
 
@@ -194,12 +259,39 @@ fn every_metric_has_a_known_answer() {
 fn every_row_of_the_headline_has_a_known_answer() {
     // This one only quotes other text.
     const QUOTES: [&str; 1] = ["Command"];
-    let source = concat!(include_str!("../../../report/headline.rs"), include_str!("../../../report/headline/traffic.rs"));
-    let is_label =
-        |text: &&str| text.starts_with(char::is_uppercase) && text.chars().skip(1).all(|char| char.is_lowercase() || char == ' ');
-    let labels: BTreeSet<&str> = source.split('"').filter(is_label).filter(|label| !QUOTES.contains(label)).collect();
-    assert!(labels.contains("Throughput") && labels.contains("Records"), "{labels:?}");
-    let parts: Vec<&str> = all_cases().iter().flat_map(|case| case.summary).copied().filter(|part| !part.contains('*')).collect();
-    let missing: Vec<&&str> = labels.iter().filter(|label| !parts.iter().any(|part| part.starts_with(&format!("{label} ")))).collect();
+    let source = concat!(
+        include_str!("../../../report/headline.rs"),
+        include_str!("../../../report/headline/traffic.rs")
+    );
+    let is_label = |text: &&str| {
+        text.starts_with(char::is_uppercase)
+            && text
+                .chars()
+                .skip(1)
+                .all(|char| char.is_lowercase() || char == ' ')
+    };
+    let labels: BTreeSet<&str> = source
+        .split('"')
+        .filter(is_label)
+        .filter(|label| !QUOTES.contains(label))
+        .collect();
+    assert!(
+        labels.contains("Throughput") && labels.contains("Records"),
+        "{labels:?}"
+    );
+    let parts: Vec<&str> = all_cases()
+        .iter()
+        .flat_map(|case| case.summary)
+        .copied()
+        .filter(|part| !part.contains('*'))
+        .collect();
+    let missing: Vec<&&str> = labels
+        .iter()
+        .filter(|label| {
+            !parts
+                .iter()
+                .any(|part| part.starts_with(&format!("{label} ")))
+        })
+        .collect();
     assert!(missing.is_empty(), "add a case for {missing:?}");
 }

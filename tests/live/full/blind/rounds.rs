@@ -15,10 +15,26 @@ pub(super) const TRAFFIC: [&[&str]; 3] = [
 ];
 
 pub(super) fn plan(scenario: &Table, leader: i32, traffic: &[&str]) -> String {
-    let text = |key: &str, default: &str| scenario.get(key).map_or(default, |value| value.as_str().unwrap()).to_owned();
-    let groups = if scenario.contains_key("groups") { list(scenario, "groups") } else { traffic.to_vec() };
-    let groups: Vec<_> =
-        groups.iter().map(|group| format!("{{ {group}, topics = ['orders'], config = {{ {} }} }}", text("producer", ""))).collect();
+    let text = |key: &str, default: &str| {
+        scenario
+            .get(key)
+            .map_or(default, |value| value.as_str().unwrap())
+            .to_owned()
+    };
+    let groups = if scenario.contains_key("groups") {
+        list(scenario, "groups")
+    } else {
+        traffic.to_vec()
+    };
+    let groups: Vec<_> = groups
+        .iter()
+        .map(|group| {
+            format!(
+                "{{ {group}, topics = ['orders'], config = {{ {} }} }}",
+                text("producer", "")
+            )
+        })
+        .collect();
     let mut plan = format!(
         "name = '{}'
 outage-threshold = '2s'
@@ -32,15 +48,26 @@ phases = {{ warmup = '3s', steady = '2s', recovery = '{}' }}
 config = {{ {} }}
 ",
         name(scenario),
-        format_args!("[{0}], [{0}]", text("replicas", &format!("{leader}, {}", 3 - leader))),
+        format_args!(
+            "[{0}], [{0}]",
+            text("replicas", &format!("{leader}, {}", 3 - leader))
+        ),
         text("topic", ""),
         groups.join(", "),
         text("recovery", "3s"),
         text("cluster", "brokers = 2\ncontrollers = 1"),
         text("config", ""),
     );
-    for steps in scenario.get("steps").into_iter().flat_map(toml::Value::as_table) {
-        plan.extend(steps.keys().flat_map(|at| list(steps, at).into_iter().map(move |step| format!("[[step]]\nat = '{at}'\n{step}\n"))));
+    for steps in scenario
+        .get("steps")
+        .into_iter()
+        .flat_map(toml::Value::as_table)
+    {
+        plan.extend(steps.keys().flat_map(|at| {
+            list(steps, at)
+                .into_iter()
+                .map(move |step| format!("[[step]]\nat = '{at}'\n{step}\n"))
+        }));
     }
     plan
 }

@@ -17,7 +17,8 @@ pub(super) const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/da
 /// `connections.max.reauth.ms` of the `EXPIRING` listener.
 pub(super) const SESSION_MS: u64 = 3_000;
 
-/// All but the first two use `SASL_SSL`, with the users `app` (a super user), `operator` and `stranger`.
+/// All but the first two use `SASL_SSL`, with the users `app` (a super user), `operator` and
+/// `stranger`.
 const LISTENERS: [&str; 5] = ["OPEN", "MUTUAL", "SASL", "EXPIRING", "CONTROLLER"];
 
 /// Removes its container when dropped.
@@ -28,21 +29,38 @@ pub(super) struct Broker {
 
 fn docker(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new("docker").args(arguments).output().unwrap();
-    let text = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();
-    if output.status.success() { Ok(text) } else { Err(text) }
+    let text = [output.stdout, output.stderr]
+        .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        .concat();
+    if output.status.success() {
+        Ok(text)
+    } else {
+        Err(text)
+    }
 }
 
 /// A PEM fixture as a property value continued over several lines.
 pub(super) fn inline(name: &str) -> String {
-    std::fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap().trim().replace('\n', " \\\n  ")
+    std::fs::read_to_string(format!("{FIXTURES}/{name}"))
+        .unwrap()
+        .trim()
+        .replace('\n', " \\\n  ")
 }
 
 impl Broker {
     pub(super) fn start() -> Self {
         let run = run_id("listeners");
-        let ports = LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).map(|listener| listener.local_addr().unwrap().port());
-        let broker = Self { container: format!("chaos-{run}"), ports };
-        let image = image::candidates(KAFKA).into_iter().find(|image| docker(&["image", "inspect", image]).is_ok()).unwrap();
+        let ports = LISTENERS
+            .map(|_| TcpListener::bind("127.0.0.1:0").unwrap())
+            .map(|listener| listener.local_addr().unwrap().port());
+        let broker = Self {
+            container: format!("chaos-{run}"),
+            ports,
+        };
+        let image = image::candidates(KAFKA)
+            .into_iter()
+            .find(|image| docker(&["image", "inspect", image]).is_ok())
+            .unwrap();
         let owner = Owner::current();
         let mut options = vec![
             format!("--name={}", broker.container),
@@ -55,22 +73,42 @@ impl Broker {
             "--env=KAFKA_HEAP_OPTS=-Xmx384m -XX:TieredStopAtLevel=1".to_owned(),
         ];
         options.extend(ports.map(|port| format!("--publish=127.0.0.1:{port}:{port}")));
-        docker(&[vec!["create"], options.iter().map(String::as_str).collect(), vec![&image]].concat()).unwrap();
+        docker(
+            &[
+                vec!["create"],
+                options.iter().map(String::as_str).collect(),
+                vec![&image],
+            ]
+            .concat(),
+        )
+        .unwrap();
         let root = tempfile::tempdir().unwrap();
         let config = root.path().join("mnt/shared/config");
         std::fs::create_dir_all(&config).unwrap();
         std::fs::write(config.join("server.properties"), broker.properties()).unwrap();
-        docker(&["cp", root.path().join("mnt").to_str().unwrap(), &format!("{}:/", broker.container)]).unwrap();
+        docker(&[
+            "cp",
+            root.path().join("mnt").to_str().unwrap(),
+            &format!("{}:/", broker.container),
+        ])
+        .unwrap();
         docker(&["start", &broker.container]).unwrap();
         broker
     }
 
     pub(super) fn listener(&self, name: &str) -> HostPort {
-        HostPort::new("127.0.0.1", self.ports[LISTENERS.iter().position(|known| *known == name).unwrap()])
+        HostPort::new(
+            "127.0.0.1",
+            self.ports[LISTENERS.iter().position(|known| *known == name).unwrap()],
+        )
     }
 
     fn properties(&self) -> String {
-        let listeners = |host: &str| LISTENERS.map(|name| format!("{name}://{host}:{}", self.listener(name).port)).join(",");
+        let listeners = |host: &str| {
+            LISTENERS
+                .map(|name| format!("{name}://{host}:{}", self.listener(name).port))
+                .join(",")
+        };
         let mut text = format!(
             "node.id=1\nlisteners={}\nadvertised.listeners={}\ncontroller.quorum.voters=1@{}\ncontroller.listener.names=CONTROLLER\n\
              listener.security.protocol.map=OPEN:PLAINTEXT,MUTUAL:SSL,SASL:SASL_SSL,EXPIRING:SASL_SSL,CONTROLLER:SASL_SSL\n\
@@ -104,7 +142,10 @@ impl Broker {
 impl Drop for Broker {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("{}", docker(&["logs", "--tail=40", &self.container]).unwrap_or_else(|error| error));
+            eprintln!(
+                "{}",
+                docker(&["logs", "--tail=40", &self.container]).unwrap_or_else(|error| error)
+            );
         }
         if let Err(error) = docker(&["rm", "--force", "--volumes", &self.container]) {
             eprintln!("{error}");
@@ -112,29 +153,52 @@ impl Drop for Broker {
     }
 }
 
-/// Issues unsigned tokens, which Kafka's default validator accepts, to the client `app`, and expired ones to `late`. It ends with the process.
+/// Issues unsigned tokens, which Kafka's default validator accepts, to the client `app`, and
+/// expired ones to `late`. It ends with the process.
 pub(super) fn token_endpoint() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
         for stream in listener.incoming().map_while(Result::ok) {
             let mut reader = BufReader::new(&stream);
-            let head: Vec<String> = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-            reader.read_exact(&mut [0; "grant_type=client_credentials".len()]).unwrap();
-            let is_from = |client: &str| head.iter().any(|line| line.ends_with(&STANDARD.encode(format!("{client}:pencil"))));
+            let head: Vec<String> = reader
+                .by_ref()
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|line| !line.is_empty())
+                .collect();
+            reader
+                .read_exact(&mut [0; "grant_type=client_credentials".len()])
+                .unwrap();
+            let is_from = |client: &str| {
+                head.iter()
+                    .any(|line| line.ends_with(&STANDARD.encode(format!("{client}:pencil"))))
+            };
             let clock = Clock::real();
             let now = clock.unix_time_of(clock.now()).as_secs();
             let token = |expiry: u64| {
                 let claims = format!(r#"{{"sub":"app","iat":{},"exp":{expiry}}}"#, now - 120);
-                let [header, claims] = [r#"{"alg":"none"}"#, &claims].map(|part| URL_SAFE_NO_PAD.encode(part));
-                ("200 OK", format!(r#"{{"access_token":"{header}.{claims}.","expires_in":600}}"#))
+                let [header, claims] =
+                    [r#"{"alg":"none"}"#, &claims].map(|part| URL_SAFE_NO_PAD.encode(part));
+                (
+                    "200 OK",
+                    format!(r#"{{"access_token":"{header}.{claims}.","expires_in":600}}"#),
+                )
             };
             let (status, body) = match (is_from("app"), is_from("late")) {
                 (true, _) => token(now + 600),
                 (_, true) => token(now - 60),
-                _ => ("401 Unauthorized", r#"{"error":"invalid_client"}"#.to_owned()),
+                _ => (
+                    "401 Unauthorized",
+                    r#"{"error":"invalid_client"}"#.to_owned(),
+                ),
             };
-            write!(&stream, "HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+            write!(
+                &stream,
+                "HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            )
+            .unwrap();
         }
     });
     address

@@ -1,5 +1,5 @@
-//! A hostile environment must not cause wrong results, a hang or leftovers: a full disk, a removed container, too few file descriptors, a
-//! clock jump, or brokers that send garbage.
+//! A hostile environment must not cause wrong results, a hang or leftovers: a full disk, a removed
+//! container, too few file descriptors, a clock jump, or brokers that send garbage.
 //!
 //! `tools/torture` covers `chaos` itself being killed, stopped or starved of CPU.
 
@@ -17,7 +17,17 @@ fn run_id_in(out: &Path) -> String {
 
 /// Asserts that the verdict is UNKNOWN, with a reason that contains `expected`.
 pub(crate) fn assert_unknown(results: &Results, expected: &str) {
-    assert_eq!((results.code, results.run["verdict"].as_str()), (Some(4), Some("UNKNOWN")), "{}", results.stdout);
+    assert_eq!(
+        (results.code, results.run["verdict"].as_str()),
+        (Some(4), Some("UNKNOWN")),
+        "{}",
+        results.stdout
+    );
     let reasons = results.run["reasons"].as_array().unwrap();
-    assert!(reasons.iter().any(|reason| reason.as_str().unwrap().contains(expected)), "{expected} is not in {reasons:?}");
+    assert!(
+        reasons
+            .iter()
+            .any(|reason| reason.as_str().unwrap().contains(expected)),
+        "{expected} is not in {reasons:?}"
+    );
 }

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 pub(super) fn options(line: &str) -> Option<BTreeMap<String, String>> {
     let rest = line.trim().strip_suffix(';')?.trim();
     let (_module, rest) = rest.split_once(char::is_whitespace)?;
-    let rest = rest.trim_start().trim_start_matches(|next: char| next.is_ascii_alphabetic());
+    let rest = rest
+        .trim_start()
+        .trim_start_matches(|next: char| next.is_ascii_alphabetic());
     if rest.starts_with(|next: char| !next.is_whitespace()) {
         return None;
     }
@@ -53,16 +55,30 @@ mod tests {
     fn user_and_password_are_parsed_from_a_jaas_entry() {
         let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
         let rows = [
-            (format!("{module} required username=\"ann\" password=\"a \\\"b\\\\ = ;\";"), Some(("ann", "a \"b\\ = ;"))),
-            (format!("{module} required \\\n  username='ann' \\\n  password=plain ;"), Some(("ann", "plain"))),
-            (format!("{module} required username=\"ann\" password=\"open;"), None),
-            (format!("{module} required username=\"ann\" password=\"x\""), None),
+            (
+                format!("{module} required username=\"ann\" password=\"a \\\"b\\\\ = ;\";"),
+                Some(("ann", "a \"b\\ = ;")),
+            ),
+            (
+                format!("{module} required \\\n  username='ann' \\\n  password=plain ;"),
+                Some(("ann", "plain")),
+            ),
+            (
+                format!("{module} required username=\"ann\" password=\"open;"),
+                None,
+            ),
+            (
+                format!("{module} required username=\"ann\" password=\"x\""),
+                None,
+            ),
             (format!("{module};"), None),
         ];
         for (line, expected) in rows {
             let line = line.replace("\\\n", " ");
             let options = super::options(&line);
-            let found = options.as_ref().map(|options| (options["username"].as_str(), options["password"].as_str()));
+            let found = options
+                .as_ref()
+                .map(|options| (options["username"].as_str(), options["password"].as_str()));
             assert_eq!(found, expected, "{line}");
         }
     }

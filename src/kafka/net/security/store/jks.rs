@@ -31,7 +31,9 @@ impl From<TryGetError> for StoreError {
 
 impl<'a> Store<'a> {
     pub(super) fn open(bytes: &'a [u8], password: Option<&str>) -> Result<Self, StoreError> {
-        let (body, hash) = bytes.split_last_chunk::<SHA1_OUTPUT_LEN>().ok_or(StoreError::Corrupt)?;
+        let (body, hash) = bytes
+            .split_last_chunk::<SHA1_OUTPUT_LEN>()
+            .ok_or(StoreError::Corrupt)?;
         let mut rest = body;
         let _magic = rest.try_get_u32()?;
         let version = rest.try_get_u32()?;
@@ -39,12 +41,17 @@ impl<'a> Store<'a> {
         if version != VERSION {
             return Err(StoreError::Unsupported(format!("JKS version {version}")));
         }
-        let mut store = Self { certificates: Vec::new(), keys: Vec::new() };
+        let mut store = Self {
+            certificates: Vec::new(),
+            keys: Vec::new(),
+        };
         for _ in 0..count {
             store.read_entry(&mut rest)?;
         }
         match password {
-            Some(password) if sha1(password, &[WHITENER, body]).as_ref() != hash => Err(StoreError::StorePassword),
+            Some(password) if sha1(password, &[WHITENER, body]).as_ref() != hash => {
+                Err(StoreError::StorePassword)
+            }
             _ => Ok(store),
         }
     }
@@ -64,19 +71,27 @@ impl<'a> Store<'a> {
             let certificate = field(rest, 4)?;
             self.certificates.push(certificate.to_vec().into());
         }
-        self.keys.extend(key.map(|key| (key, first..self.certificates.len())));
+        self.keys
+            .extend(key.map(|key| (key, first..self.certificates.len())));
         Ok(())
     }
 
     pub(super) fn keys(self, password: &str) -> Result<Vec<KeyEntry>, StoreError> {
-        let entry = |(key, chain)| Ok(KeyEntry { chain: Vec::from(&self.certificates[chain]), key: decrypt(key, password)? });
+        let entry = |(key, chain)| {
+            Ok(KeyEntry {
+                chain: Vec::from(&self.certificates[chain]),
+                key: decrypt(key, password)?,
+            })
+        };
         self.keys.into_iter().map(entry).collect()
     }
 }
 
 /// A store with these trusted certificates.
 pub(in super::super) fn truststore(certificates: &[CertificateDer<'_>], password: &str) -> Vec<u8> {
-    let mut store = [MAGIC, VERSION, certificates.len() as u32].map(u32::to_be_bytes).concat();
+    let mut store = [MAGIC, VERSION, certificates.len() as u32]
+        .map(u32::to_be_bytes)
+        .concat();
     for (alias, certificate) in certificates.iter().enumerate() {
         store.put_u32(CERTIFICATE_TAG);
         put_field(&mut store, 2, alias.to_string().as_bytes());
@@ -96,15 +111,22 @@ fn put_field(store: &mut Vec<u8>, length_bytes: usize, field: &[u8]) {
 
 /// Reads a field with a length prefix of `length_bytes` bytes.
 fn field<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Result<&'a [u8], StoreError> {
-    let length = usize::try_from(rest.try_get_uint(length_bytes)?).map_err(|_| StoreError::Corrupt)?;
+    let length =
+        usize::try_from(rest.try_get_uint(length_bytes)?).map_err(|_| StoreError::Corrupt)?;
     rest.split_off(..length).ok_or(StoreError::Corrupt)
 }
 
 /// Java's `KeyProtector`: a salt, the key XORed with a chain of hashes, and a hash of the key.
 fn decrypt(protected: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
     let info = EncryptedPrivateKeyInfo::from_der(protected)?;
-    let (salt, rest) = info.encrypted_data.as_bytes().split_first_chunk::<SHA1_OUTPUT_LEN>().ok_or(StoreError::Corrupt)?;
-    let (encrypted, hash) = rest.split_last_chunk::<SHA1_OUTPUT_LEN>().ok_or(StoreError::Corrupt)?;
+    let (salt, rest) = info
+        .encrypted_data
+        .as_bytes()
+        .split_first_chunk::<SHA1_OUTPUT_LEN>()
+        .ok_or(StoreError::Corrupt)?;
+    let (encrypted, hash) = rest
+        .split_last_chunk::<SHA1_OUTPUT_LEN>()
+        .ok_or(StoreError::Corrupt)?;
     let mut key = encrypted.to_vec();
     let mut pad = sha1(password, &[salt]);
     for block in key.chunks_mut(SHA1_OUTPUT_LEN) {
@@ -113,7 +135,11 @@ fn decrypt(protected: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, S
         }
         pad = sha1(password, &[pad.as_ref()]);
     }
-    if sha1(password, &[&key]).as_ref() == hash { Ok(PrivateKeyDer::Pkcs8(key.into())) } else { Err(StoreError::KeyPassword) }
+    if sha1(password, &[&key]).as_ref() == hash {
+        Ok(PrivateKeyDer::Pkcs8(key.into()))
+    } else {
+        Err(StoreError::KeyPassword)
+    }
 }
 
 /// The hash of the password in UTF-16, followed by `parts`.

@@ -1,6 +1,8 @@
-//! Reads certificates and private keys from JKS, PKCS12 and PEM stores. Pure. Called by `java` and `tls`.
+//! Reads certificates and private keys from JKS, PKCS12 and PEM stores. Pure. Called by `java` and
+//! `tls`.
 //!
-//! The format is detected from the content, because Java reads JKS and PKCS12 whichever of the two `ssl.*.type` names.
+//! The format is detected from the content, because Java reads JKS and PKCS12 whichever of the two
+//! `ssl.*.type` names.
 
 pub(super) mod jks;
 mod pbe;
@@ -29,7 +31,10 @@ pub(super) enum StoreError {
     KeyPassword,
     #[error("{0} is not supported; convert it with keytool or openssl")]
     Unsupported(String),
-    #[error("the store requires more than {} password hash iterations", pbe::ITERATIONS_MAX)]
+    #[error(
+        "the store requires more than {} password hash iterations",
+        pbe::ITERATIONS_MAX
+    )]
     TooManyIterations,
     #[error("the store contains no certificate")]
     Empty,
@@ -61,24 +66,38 @@ fn format_of(bytes: &[u8]) -> Result<Format, StoreError> {
 }
 
 /// Every certificate in a truststore. As in Java, integrity is checked only if there is a password.
-pub(super) fn certificates(bytes: &[u8], password: Option<&str>) -> Result<Vec<CertificateDer<'static>>, StoreError> {
+pub(super) fn certificates(
+    bytes: &[u8],
+    password: Option<&str>,
+) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     let found = match format_of(bytes)? {
         Format::Jks => jks::Store::open(bytes, password)?.certificates,
         Format::Pkcs12 => pkcs12::Store::open(bytes, password)?.certificates(),
         Format::Pem => pem::certificates(&String::from_utf8_lossy(bytes))?,
     };
-    if found.is_empty() { Err(StoreError::Empty) } else { Ok(found) }
+    if found.is_empty() {
+        Err(StoreError::Empty)
+    } else {
+        Ok(found)
+    }
 }
 
 /// Every private key in a keystore. As in Java, the key password defaults to the store password.
-pub(super) fn keys(bytes: &[u8], password: Option<&str>, key_password: Option<&str>) -> Result<Vec<KeyEntry>, StoreError> {
+pub(super) fn keys(
+    bytes: &[u8],
+    password: Option<&str>,
+    key_password: Option<&str>,
+) -> Result<Vec<KeyEntry>, StoreError> {
     let key_password = key_password.or(password).unwrap_or_default();
     match format_of(bytes)? {
         Format::Jks => jks::Store::open(bytes, password)?.keys(key_password),
         Format::Pkcs12 => pkcs12::Store::open(bytes, password)?.keys(key_password),
         Format::Pem => {
             let text = String::from_utf8_lossy(bytes);
-            Ok(vec![KeyEntry { chain: pem::certificates(&text)?, key: pem::private_key(&text, key_password)? }])
+            Ok(vec![KeyEntry {
+                chain: pem::certificates(&text)?,
+                key: pem::private_key(&text, key_password)?,
+            }])
         }
     }
 }

@@ -39,7 +39,10 @@ impl Store {
         if let (Some(mac), Some(password)) = (&pfx.mac_data, password) {
             verify(mac, content.as_bytes(), password)?;
         }
-        let mut store = Self { certificates: Vec::new(), keys: Vec::new() };
+        let mut store = Self {
+            certificates: Vec::new(),
+            keys: Vec::new(),
+        };
         for safe in Vec::<ContentInfo>::from_der(content.as_bytes())? {
             for bag in bags(&safe, password.unwrap_or_default())? {
                 match bag.bag_id {
@@ -56,7 +59,10 @@ impl Store {
     }
 
     pub(super) fn certificates(self) -> Vec<CertificateDer<'static>> {
-        self.certificates.into_iter().map(|(_, certificate)| certificate).collect()
+        self.certificates
+            .into_iter()
+            .map(|(_, certificate)| certificate)
+            .collect()
     }
 
     pub(super) fn keys(&self, password: &str) -> Result<Vec<KeyEntry>, StoreError> {
@@ -65,19 +71,41 @@ impl Store {
                 PKCS_12_KEY_BAG_OID => PrivateKeyDer::Pkcs8(value(bag)?.to_vec().into()),
                 _ => pbe::private_key(value(bag)?, password)?,
             };
-            Ok(KeyEntry { chain: self.chain(key_id(bag).as_ref())?, key })
+            Ok(KeyEntry {
+                chain: self.chain(key_id(bag).as_ref())?,
+                key,
+            })
         };
         self.keys.iter().map(entry).collect()
     }
 
     /// The certificate with this key ID, followed by its issuers.
-    fn chain(&self, key_id: Option<&Attribute>) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-        let (_, leaf) = self.certificates.iter().find(|(id, _)| id.as_ref() == key_id).ok_or(StoreError::Empty)?;
-        let parse = |der: &CertificateDer<'_>| Certificate::from_der(der).ok().map(|parsed| parsed.tbs_certificate);
+    fn chain(
+        &self,
+        key_id: Option<&Attribute>,
+    ) -> Result<Vec<CertificateDer<'static>>, StoreError> {
+        let (_, leaf) = self
+            .certificates
+            .iter()
+            .find(|(id, _)| id.as_ref() == key_id)
+            .ok_or(StoreError::Empty)?;
+        let parse = |der: &CertificateDer<'_>| {
+            Certificate::from_der(der)
+                .ok()
+                .map(|parsed| parsed.tbs_certificate)
+        };
         let mut chain = vec![leaf.clone()];
-        while let Some(last) = chain.last().and_then(parse).filter(|last| last.issuer != last.subject && chain.len() < CHAIN_MAX) {
+        while let Some(last) = chain
+            .last()
+            .and_then(parse)
+            .filter(|last| last.issuer != last.subject && chain.len() < CHAIN_MAX)
+        {
             let mut all = self.certificates.iter().map(|(_, der)| der);
-            let Some(issuer) = all.find(|der| parse(der).is_some_and(|other| other.subject == last.issuer)) else { break };
+            let Some(issuer) =
+                all.find(|der| parse(der).is_some_and(|other| other.subject == last.issuer))
+            else {
+                break;
+            };
             chain.push(issuer.clone());
         }
         Ok(chain)
@@ -87,24 +115,52 @@ impl Store {
 fn verify(data: &MacData, content: &[u8], password: &str) -> Result<(), StoreError> {
     type Derive = fn(&str, &[u8], Pkcs12KeyType, i32, usize) -> der::Result<Vec<u8>>;
     let (derive, algorithm): (Derive, _) = match data.mac.algorithm.oid {
-        ID_SHA_1 => (derive_key_utf8::<sha1::Sha1>, hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
+        ID_SHA_1 => (
+            derive_key_utf8::<sha1::Sha1>,
+            hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+        ),
         ID_SHA_256 => (derive_key_utf8::<sha2::Sha256>, hmac::HMAC_SHA256),
         ID_SHA_384 => (derive_key_utf8::<sha2::Sha384>, hmac::HMAC_SHA384),
         ID_SHA_512 => (derive_key_utf8::<sha2::Sha512>, hmac::HMAC_SHA512),
-        other => return Err(StoreError::Unsupported(format!("the MAC algorithm {other}"))),
+        other => {
+            return Err(StoreError::Unsupported(format!(
+                "the MAC algorithm {other}"
+            )));
+        }
     };
     pbe::check_iterations(data.iterations)?;
-    let key = derive(password, data.mac_salt.as_bytes(), Pkcs12KeyType::Mac, data.iterations, algorithm.digest_algorithm().output_len())?;
-    hmac::verify(&hmac::Key::new(algorithm, &key), content, data.mac.digest.as_bytes()).map_err(|_| StoreError::StorePassword)
+    let key = derive(
+        password,
+        data.mac_salt.as_bytes(),
+        Pkcs12KeyType::Mac,
+        data.iterations,
+        algorithm.digest_algorithm().output_len(),
+    )?;
+    hmac::verify(
+        &hmac::Key::new(algorithm, &key),
+        content,
+        data.mac.digest.as_bytes(),
+    )
+    .map_err(|_| StoreError::StorePassword)
 }
 
 fn bags(safe: &ContentInfo, password: &str) -> Result<SafeContents, StoreError> {
     match safe.content_type {
-        ID_DATA => Ok(SafeContents::from_der(safe.content.decode_as::<OctetString>()?.as_bytes())?),
+        ID_DATA => Ok(SafeContents::from_der(
+            safe.content.decode_as::<OctetString>()?.as_bytes(),
+        )?),
         ID_ENCRYPTED_DATA => {
             let info = safe.content.decode_as::<EncryptedData>()?.enc_content_info;
-            let plain = pbe::decrypt(&info.content_enc_alg, info.encrypted_content.ok_or(StoreError::Corrupt)?.as_bytes(), password)?;
-            plain.and_then(|plain| SafeContents::from_der(&plain).ok()).ok_or(StoreError::StorePassword)
+            let plain = pbe::decrypt(
+                &info.content_enc_alg,
+                info.encrypted_content
+                    .ok_or(StoreError::Corrupt)?
+                    .as_bytes(),
+                password,
+            )?;
+            plain
+                .and_then(|plain| SafeContents::from_der(&plain).ok())
+                .ok_or(StoreError::StorePassword)
         }
         other => Err(StoreError::Unsupported(format!("the content type {other}"))),
     }
@@ -116,5 +172,9 @@ fn value(bag: &SafeBag) -> der::Result<&[u8]> {
 }
 
 fn key_id(bag: &SafeBag) -> Option<Attribute> {
-    bag.bag_attributes.as_ref()?.iter().find(|attribute| attribute.oid == LOCAL_KEY_ID).cloned()
+    bag.bag_attributes
+        .as_ref()?
+        .iter()
+        .find(|attribute| attribute.oid == LOCAL_KEY_ID)
+        .cloned()
 }

@@ -5,7 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use kafka_protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse};
+use kafka_protocol::messages::{
+    ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
+    SaslHandshakeResponse,
+};
 use kafka_protocol::protocol::StrBytes;
 use ring::{digest, hmac, pbkdf2};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -31,36 +34,58 @@ pub(super) struct ServerTls {
 
 impl ServerTls {
     pub(super) fn of(certificate: (String, String)) -> Self {
-        Self { certificate, clients: None }
+        Self {
+            certificate,
+            clients: None,
+        }
     }
 
     pub(super) fn with_client_ca(self, authority: String) -> Self {
-        Self { clients: Some(authority), ..self }
+        Self {
+            clients: Some(authority),
+            ..self
+        }
     }
 
     pub(super) fn config(&self) -> ServerConfig {
         let provider = Arc::new(default_provider());
-        let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions().unwrap();
+        let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()
+            .unwrap();
         let builder = match &self.clients {
             None => builder.with_no_client_auth(),
             Some(pem) => {
                 let mut roots = RootCertStore::empty();
-                roots.add(CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
-                builder.with_client_cert_verifier(WebPkiClientVerifier::builder_with_provider(roots.into(), provider).build().unwrap())
+                roots
+                    .add(CertificateDer::from_pem_slice(pem.as_bytes()).unwrap())
+                    .unwrap();
+                builder.with_client_cert_verifier(
+                    WebPkiClientVerifier::builder_with_provider(roots.into(), provider)
+                        .build()
+                        .unwrap(),
+                )
             }
         };
         let (chain, key) = &self.certificate;
-        let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().unwrap();
+        let chain = CertificateDer::pem_slice_iter(chain.as_bytes())
+            .collect::<Result<_, _>>()
+            .unwrap();
         // `with_single_cert` would reject a version 1 certificate.
-        let key = default_provider().key_provider.load_private_key(PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap()).unwrap();
-        builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))))
+        let key = default_provider()
+            .key_provider
+            .load_private_key(PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap())
+            .unwrap();
+        builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
+            chain, key,
+        ))))
     }
 }
 
 #[derive(Default)]
 pub(super) struct Broker {
     pub(super) tls: Option<ServerTls>,
-    /// The supported mechanisms. If empty, it closes the connection on a SaslHandshake, unless `bearer` is set.
+    /// The supported mechanisms. If empty, it closes the connection on a SaslHandshake, unless
+    /// `bearer` is set.
     pub(super) mechanisms: Vec<Mechanism>,
     pub(super) password: String,
     pub(super) lifetime_ms: i64,
@@ -77,18 +102,34 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn with_sasl(mechanisms: &[Mechanism], password: &str) -> Self {
-        Self { mechanisms: mechanisms.to_vec(), password: password.to_owned(), ..Self::default() }
+        Self {
+            mechanisms: mechanisms.to_vec(),
+            password: password.to_owned(),
+            ..Self::default()
+        }
     }
 
     /// Starts the broker and returns the client's end of the connection.
     pub(super) fn start(self) -> DuplexStream {
         let (client_end, broker_end) = tokio::io::duplex(16 * 1024);
-        let acceptor = self.tls.as_ref().map(|server| TlsAcceptor::from(Arc::new(server.config())));
+        let acceptor = self
+            .tls
+            .as_ref()
+            .map(|server| TlsAcceptor::from(Arc::new(server.config())));
         let handler = Arc::new(self).handler();
         tokio::spawn(async move {
             match acceptor {
                 None => serve(broker_end, handler).await,
-                Some(acceptor) => serve(acceptor.accept(broker_end).await.map_err(|error| error.to_string())?, handler).await,
+                Some(acceptor) => {
+                    serve(
+                        acceptor
+                            .accept(broker_end)
+                            .await
+                            .map_err(|error| error.to_string())?,
+                        handler,
+                    )
+                    .await
+                }
             }
         });
         client_end
@@ -107,22 +148,49 @@ impl Broker {
 
     fn reply(&self, call: &Call, conversation: &mut Conversation) -> Reply {
         self.requests.lock().unwrap().push(call.api);
-        let ranges = [(ApiKey::ApiVersions, 0, 4), (ApiKey::SaslHandshake, 0, 1), (ApiKey::SaslAuthenticate, 0, 2)];
+        let ranges = [
+            (ApiKey::ApiVersions, 0, 4),
+            (ApiKey::SaslHandshake, 0, 1),
+            (ApiKey::SaslAuthenticate, 0, 2),
+        ];
         match call.api {
             ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&ranges)),
-            ApiKey::SaslHandshake if self.bearer.is_some() => call.reply(&SaslHandshakeResponse::default()),
-            ApiKey::SaslHandshake if !self.mechanisms.is_empty() => call.respond(|request: SaslHandshakeRequest| {
-                conversation.mechanism = self.mechanisms.iter().copied().find(|mechanism| mechanism.name() == request.mechanism.as_str());
-                conversation.logins += 1;
-                let code = if conversation.mechanism.is_none() { 33 } else { 0 };
-                let names = self.mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
-                SaslHandshakeResponse::default().with_error_code(code).with_mechanisms(names)
-            }),
+            ApiKey::SaslHandshake if self.bearer.is_some() => {
+                call.reply(&SaslHandshakeResponse::default())
+            }
+            ApiKey::SaslHandshake if !self.mechanisms.is_empty() => {
+                call.respond(|request: SaslHandshakeRequest| {
+                    conversation.mechanism = self
+                        .mechanisms
+                        .iter()
+                        .copied()
+                        .find(|mechanism| mechanism.name() == request.mechanism.as_str());
+                    conversation.logins += 1;
+                    let code = if conversation.mechanism.is_none() {
+                        33
+                    } else {
+                        0
+                    };
+                    let names = self
+                        .mechanisms
+                        .iter()
+                        .map(|mechanism| StrBytes::from_static_str(mechanism.name()))
+                        .collect();
+                    SaslHandshakeResponse::default()
+                        .with_error_code(code)
+                        .with_mechanisms(names)
+                })
+            }
             ApiKey::SaslAuthenticate => call.respond(|request: SaslAuthenticateRequest| {
                 let response = SaslAuthenticateResponse::default();
-                match conversation.respond(self, std::str::from_utf8(&request.auth_bytes).unwrap()) {
-                    Ok(token) => response.with_auth_bytes(token.into()).with_session_lifetime_ms(self.lifetime_ms),
-                    Err(text) => response.with_error_code(58).with_error_message(Some(StrBytes::from_string(text))),
+                match conversation.respond(self, std::str::from_utf8(&request.auth_bytes).unwrap())
+                {
+                    Ok(token) => response
+                        .with_auth_bytes(token.into())
+                        .with_session_lifetime_ms(self.lifetime_ms),
+                    Err(text) => response
+                        .with_error_code(58)
+                        .with_error_message(Some(StrBytes::from_string(text))),
                 }
             }),
             _ => Reply::close(),
@@ -141,19 +209,41 @@ struct Conversation {
 impl Conversation {
     fn respond(&mut self, broker: &Broker, token: &str) -> Result<String, String> {
         if let Some(expected) = &broker.bearer {
-            return Ok(if token == expected { "" } else { r#"{"status":"invalid_token"}"# }.to_owned());
+            return Ok(if token == expected {
+                ""
+            } else {
+                r#"{"status":"invalid_token"}"#
+            }
+            .to_owned());
         }
-        if broker.requests.lock().unwrap().iter().filter(|api| **api == ApiKey::SaslHandshake).count() <= broker.throttled_logins {
+        if broker
+            .requests
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|api| **api == ApiKey::SaslHandshake)
+            .count()
+            <= broker.throttled_logins
+        {
             return Err("[7]: Too many connects".to_owned());
         }
         if broker.logins_max.is_some_and(|max| self.logins > max) {
             return Err("the user was deleted".to_owned());
         }
         let mechanism = self.mechanism.ok_or("no mechanism")?;
-        let denied =
-            || format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {}", mechanism.name());
+        let denied = || {
+            format!(
+                "Authentication failed during authentication due to invalid credentials with SASL \
+                 mechanism {}",
+                mechanism.name()
+            )
+        };
         if mechanism == Mechanism::Plain {
-            return if token == format!("\0{}\0{}", super::USER, broker.password) { Ok(String::new()) } else { Err(denied()) };
+            return if token == format!("\0{}\0{}", super::USER, broker.password) {
+                Ok(String::new())
+            } else {
+                Err(denied())
+            };
         }
         let Some((bare, first)) = self.scram.take() else {
             let bare = token.strip_prefix("n,,").unwrap().to_owned();
@@ -165,21 +255,51 @@ impl Conversation {
         let (without_proof, proof) = token.split_once(",p=").unwrap();
         let auth_message = format!("{bare},{first},{without_proof}");
         let (hash, hmac_of, pbkdf) = match mechanism {
-            Mechanism::ScramSha256 => (&digest::SHA256, hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
-            _ => (&digest::SHA512, hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
+            Mechanism::ScramSha256 => (
+                &digest::SHA256,
+                hmac::HMAC_SHA256,
+                pbkdf2::PBKDF2_HMAC_SHA256,
+            ),
+            _ => (
+                &digest::SHA512,
+                hmac::HMAC_SHA512,
+                pbkdf2::PBKDF2_HMAC_SHA512,
+            ),
         };
         let mut salted = vec![0; hash.output_len()];
-        pbkdf2::derive(pbkdf, NonZeroU32::new(ITERATIONS).unwrap(), SALT, broker.password.as_bytes(), &mut salted);
-        let sign = |key: &[u8], text: &[u8]| hmac::sign(&hmac::Key::new(hmac_of, key), text).as_ref().to_vec();
+        pbkdf2::derive(
+            pbkdf,
+            NonZeroU32::new(ITERATIONS).unwrap(),
+            SALT,
+            broker.password.as_bytes(),
+            &mut salted,
+        );
+        let sign = |key: &[u8], text: &[u8]| {
+            hmac::sign(&hmac::Key::new(hmac_of, key), text)
+                .as_ref()
+                .to_vec()
+        };
         let stored_key = digest::digest(hash, &sign(&salted, b"Client Key"));
         let signature = sign(stored_key.as_ref(), auth_message.as_bytes());
-        let client_key: Vec<u8> =
-            BASE64.decode(proof).unwrap().iter().zip(&signature).map(|(proof, signature)| proof ^ signature).collect();
+        let client_key: Vec<u8> = BASE64
+            .decode(proof)
+            .unwrap()
+            .iter()
+            .zip(&signature)
+            .map(|(proof, signature)| proof ^ signature)
+            .collect();
         if digest::digest(hash, &client_key).as_ref() != stored_key.as_ref() {
             return Err(denied());
         }
-        let server_key = if broker.is_impostor { b"made up".to_vec() } else { sign(&salted, b"Server Key") };
-        Ok(format!("v={}", BASE64.encode(sign(&server_key, auth_message.as_bytes()))))
+        let server_key = if broker.is_impostor {
+            b"made up".to_vec()
+        } else {
+            sign(&salted, b"Server Key")
+        };
+        Ok(format!(
+            "v={}",
+            BASE64.encode(sign(&server_key, auth_message.as_bytes()))
+        ))
     }
 }
 

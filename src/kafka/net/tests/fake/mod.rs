@@ -1,7 +1,9 @@
-//! A scripted cluster of brokers over in-memory pipes, for tests of the driver under tokio's paused clock.
+//! A scripted cluster of brokers over in-memory pipes, for tests of the driver under tokio's paused
+//! clock.
 //!
-//! All brokers share one [`ClusterState`], which a test can change while the client runs. They respond like real brokers after 10 ms, unless a
-//! [`Reaction`] is scripted for the broker and API. Every request is recorded with its time. TCP, TLS, SASL and Fetch are not simulated.
+//! All brokers share one [`ClusterState`], which a test can change while the client runs. They
+//! respond like real brokers after 10 ms, unless a [`Reaction`] is scripted for the broker and API.
+//! Every request is recorded with its time. TCP, TLS, SASL and Fetch are not simulated.
 
 mod responses;
 
@@ -94,7 +96,15 @@ pub(crate) struct FakeCluster {
 impl FakeCluster {
     /// Creates running brokers 1 to `brokers`, without topics. Call it inside the test's runtime.
     pub(crate) fn new(brokers: i32) -> Self {
-        let broker = |id| (id, FakeBroker { is_listed: true, ..FakeBroker::default() });
+        let broker = |id| {
+            (
+                id,
+                FakeBroker {
+                    is_listed: true,
+                    ..FakeBroker::default()
+                },
+            )
+        };
         let state = ClusterState {
             brokers: (1..=brokers).map(broker).collect(),
             topics: BTreeMap::new(),
@@ -105,7 +115,10 @@ impl FakeCluster {
             attempts: Vec::new(),
             next_producer_id: 1_000,
         };
-        Self { state: Arc::new(Mutex::new(state)), clock: Clock::real() }
+        Self {
+            state: Arc::new(Mutex::new(state)),
+            clock: Clock::real(),
+        }
     }
 
     /// The same with the topic `orders`, whose partitions have these leaders.
@@ -128,13 +141,31 @@ impl FakeCluster {
     pub(crate) fn add_topic(&self, name: &str, leaders: &[i32]) {
         let mut state = self.state();
         let id = uuid::Uuid::from_u128(1 + state.topics.len() as u128);
-        let partitions = leaders.iter().map(|leader| FakePartition { leader: *leader, epoch: 0, log: Vec::new() }).collect();
-        state.topics.insert(name.to_owned(), FakeTopic { id, partitions });
+        let partitions = leaders
+            .iter()
+            .map(|leader| FakePartition {
+                leader: *leader,
+                epoch: 0,
+                log: Vec::new(),
+            })
+            .collect();
+        state
+            .topics
+            .insert(name.to_owned(), FakeTopic { id, partitions });
     }
 
     pub(crate) fn add_partitions(&self, topic: &str, leaders: &[i32]) {
-        let added = leaders.iter().map(|leader| FakePartition { leader: *leader, epoch: 0, log: Vec::new() });
-        self.state().topics.get_mut(topic).unwrap().partitions.extend(added);
+        let added = leaders.iter().map(|leader| FakePartition {
+            leader: *leader,
+            epoch: 0,
+            log: Vec::new(),
+        });
+        self.state()
+            .topics
+            .get_mut(topic)
+            .unwrap()
+            .partitions
+            .extend(added);
     }
 
     pub(crate) fn elect(&self, topic: &str, partition: usize, leader: i32) {
@@ -144,7 +175,8 @@ impl FakeCluster {
         partition.epoch += 1;
     }
 
-    /// Closes a broker's connections, refuses new ones and removes it from metadata. Leaders do not change: see [`FakeCluster::elect`].
+    /// Closes a broker's connections, refuses new ones and removes it from metadata. Leaders do not
+    /// change: see [`FakeCluster::elect`].
     pub(crate) fn kill(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
@@ -173,16 +205,31 @@ impl FakeCluster {
 
     /// Queues a reaction for a single request of this API.
     pub(crate) fn script(&self, node: i32, api: ApiKey, reaction: Reaction) {
-        self.state().brokers.get_mut(&node).unwrap().hooks.once(api, reaction);
+        self.state()
+            .brokers
+            .get_mut(&node)
+            .unwrap()
+            .hooks
+            .once(api, reaction);
     }
 
     /// Sets the reaction to every request of this API. `None` restores normal responses.
     pub(crate) fn always(&self, node: i32, api: ApiKey, reaction: Option<Reaction>) {
-        self.state().brokers.get_mut(&node).unwrap().hooks.always(api, reaction);
+        self.state()
+            .brokers
+            .get_mut(&node)
+            .unwrap()
+            .hooks
+            .always(api, reaction);
     }
 
     pub(crate) fn requests(&self, api: ApiKey) -> Vec<ReceivedRequest> {
-        self.state().requests.iter().filter(|request| request.api == api).cloned().collect()
+        self.state()
+            .requests
+            .iter()
+            .filter(|request| request.api == api)
+            .cloned()
+            .collect()
     }
 
     /// The values in a partition's log.
@@ -192,7 +239,12 @@ impl FakeCluster {
 
     fn reply(&self, node: i32, call: &Call) -> Reply {
         let mut state = self.state();
-        state.requests.push(ReceivedRequest { at: self.clock.now(), node, api: call.api, version: call.version });
+        state.requests.push(ReceivedRequest {
+            at: self.clock.now(),
+            node,
+            api: call.api,
+            version: call.version,
+        });
         let reply = match state.brokers.get_mut(&node).unwrap().hooks.take(call.api) {
             Some(reaction) => reaction.apply(call, |call| responses::reply(&mut state, node, call)),
             None => responses::reply(&mut state, node, call),
@@ -204,26 +256,49 @@ impl FakeCluster {
 impl Connector for FakeCluster {
     type Stream = DuplexStream;
 
-    fn connect(&self, address: HostPort, _attempt: u32) -> impl Future<Output = io::Result<DuplexStream>> + Send + 'static {
+    fn connect(
+        &self,
+        address: HostPort,
+        _attempt: u32,
+    ) -> impl Future<Output = io::Result<DuplexStream>> + Send + 'static {
         let cluster = self.clone();
         async move {
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
             let (node, connect_mode, shutdown, pipe_bytes) = {
                 let mut state = cluster.state();
                 state.attempts.push((cluster.clock.now(), address.clone()));
-                let node = state.brokers.keys().copied().find(|node| Self::address(*node) == address).ok_or_else(refused)?;
+                let node = state
+                    .brokers
+                    .keys()
+                    .copied()
+                    .find(|node| Self::address(*node) == address)
+                    .ok_or_else(refused)?;
                 let broker = &state.brokers[&node];
-                (node, broker.connect_mode, broker.shutdown.clone(), state.pipe_bytes)
+                (
+                    node,
+                    broker.connect_mode,
+                    broker.shutdown.clone(),
+                    state.pipe_bytes,
+                )
             };
             match connect_mode {
                 ConnectMode::Accept => {
                     let (client, broker) = tokio::io::duplex(pipe_bytes);
-                    let serving = serve_pipelined(broker, move |call: Call| cluster.reply(node, &call));
-                    tokio::spawn(async move { shutdown.run_until_cancelled(serving).await.transpose().unwrap() });
+                    let serving =
+                        serve_pipelined(broker, move |call: Call| cluster.reply(node, &call));
+                    tokio::spawn(async move {
+                        shutdown
+                            .run_until_cancelled(serving)
+                            .await
+                            .transpose()
+                            .unwrap()
+                    });
                     Ok(client)
                 }
                 ConnectMode::Refuse => Err(refused()),
-                ConnectMode::FailAuth => Err(io::Error::other(HandshakeError::Denied("wrong password".to_owned()))),
+                ConnectMode::FailAuth => Err(io::Error::other(HandshakeError::Denied(
+                    "wrong password".to_owned(),
+                ))),
                 ConnectMode::Blackhole => std::future::pending().await,
             }
         }

@@ -3,7 +3,8 @@
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{
-    ApiKey, BrokerId, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse,
+    ApiKey, BrokerId, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProduceRequest,
+    ProduceResponse,
 };
 use kafka_protocol::records::RecordBatchDecoder;
 
@@ -27,23 +28,40 @@ pub(super) fn reply(state: &mut ClusterState, node: i32, call: &Call) -> Reply {
         ApiKey::Produce => call.produce(|request| produce(state, node, request, call.version)),
         ApiKey::InitProducerId => {
             state.next_producer_id += 1;
-            call.reply(&InitProducerIdResponse::default().with_producer_id(state.next_producer_id.into()).with_producer_epoch(0))
+            call.reply(
+                &InitProducerIdResponse::default()
+                    .with_producer_id(state.next_producer_id.into())
+                    .with_producer_epoch(0),
+            )
         }
         other => panic!("the fake broker does not serve {other:?}"),
     }
 }
 
 fn metadata(state: &ClusterState, node: i32, request: &MetadataRequest) -> MetadataResponse {
-    let brokers = state.brokers.iter().filter(|(_, broker)| broker.is_listed).map(|(id, _)| {
-        let address = FakeCluster::address(*id);
-        messages::broker(*id, &address.host, address.port)
-    });
-    let topics = state.brokers[&node].stale_topics.as_ref().unwrap_or(&state.topics);
-    let partition = |(known, index): (&FakePartition, i32)| messages::partition(index, known.leader, known.epoch, &[known.leader]);
+    let brokers = state
+        .brokers
+        .iter()
+        .filter(|(_, broker)| broker.is_listed)
+        .map(|(id, _)| {
+            let address = FakeCluster::address(*id);
+            messages::broker(*id, &address.host, address.port)
+        });
+    let topics = state.brokers[&node]
+        .stale_topics
+        .as_ref()
+        .unwrap_or(&state.topics);
+    let partition = |(known, index): (&FakePartition, i32)| {
+        messages::partition(index, known.leader, known.epoch, &[known.leader])
+    };
     let named = request.topics.iter().flatten().map(|requested| {
         let name = requested.name.as_ref().unwrap().as_str();
-        let Some(known) = topics.get(name) else { return messages::topic(name).with_error_code(UNKNOWN_TOPIC_OR_PARTITION) };
-        messages::topic(name).with_topic_id(known.id).with_partitions(known.partitions.iter().zip(0..).map(partition).collect())
+        let Some(known) = topics.get(name) else {
+            return messages::topic(name).with_error_code(UNKNOWN_TOPIC_OR_PARTITION);
+        };
+        messages::topic(name)
+            .with_topic_id(known.id)
+            .with_partitions(known.partitions.iter().zip(0..).map(partition).collect())
     });
     MetadataResponse::default()
         .with_cluster_id(Some(text("fake")))
@@ -52,7 +70,12 @@ fn metadata(state: &ClusterState, node: i32, request: &MetadataRequest) -> Metad
         .with_topics(named.collect())
 }
 
-fn produce(state: &mut ClusterState, node: i32, request: &ProduceRequest, version: i16) -> ProduceResponse {
+fn produce(
+    state: &mut ClusterState,
+    node: i32,
+    request: &ProduceRequest,
+    version: i16,
+) -> ProduceResponse {
     messages::produced(request, |topic, data, _| {
         let name = name_of(state, topic, version);
         append(state, node, name.as_deref(), data)
@@ -63,14 +86,31 @@ fn name_of(state: &ClusterState, topic: &TopicProduceData, version: i16) -> Opti
     if version < 13 {
         return Some(topic.name.to_string());
     }
-    state.topics.iter().find(|(_, known)| known.id == topic.topic_id).map(|(name, _)| name.clone())
+    state
+        .topics
+        .iter()
+        .find(|(_, known)| known.id == topic.topic_id)
+        .map(|(name, _)| name.clone())
 }
 
-fn append(state: &mut ClusterState, node: i32, topic: Option<&str>, data: &PartitionProduceData) -> PartitionProduceResponse {
-    let response = PartitionProduceResponse::default().with_index(data.index).with_base_offset(-1);
-    let Some(topic) = topic else { return response.with_error_code(UNKNOWN_TOPIC_ID) };
+fn append(
+    state: &mut ClusterState,
+    node: i32,
+    topic: Option<&str>,
+    data: &PartitionProduceData,
+) -> PartitionProduceResponse {
+    let response = PartitionProduceResponse::default()
+        .with_index(data.index)
+        .with_base_offset(-1);
+    let Some(topic) = topic else {
+        return response.with_error_code(UNKNOWN_TOPIC_ID);
+    };
     let index = usize::try_from(data.index).unwrap();
-    let Some(partition) = state.topics.get_mut(topic).and_then(|topic| topic.partitions.get_mut(index)) else {
+    let Some(partition) = state
+        .topics
+        .get_mut(topic)
+        .and_then(|topic| topic.partitions.get_mut(index))
+    else {
         return response.with_error_code(UNKNOWN_TOPIC_OR_PARTITION);
     };
     if partition.leader != node {
@@ -78,7 +118,11 @@ fn append(state: &mut ClusterState, node: i32, topic: Option<&str>, data: &Parti
     }
     let base_offset = i64::try_from(partition.log.len()).unwrap();
     for set in RecordBatchDecoder::decode_all(&mut data.records.clone().unwrap()).unwrap() {
-        partition.log.extend(set.records.into_iter().map(|record| record.value.unwrap_or_default().to_vec()));
+        partition.log.extend(
+            set.records
+                .into_iter()
+                .map(|record| record.value.unwrap_or_default().to_vec()),
+        );
     }
     response.with_base_offset(base_offset)
 }
