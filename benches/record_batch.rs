@@ -103,7 +103,7 @@ fn compress(criterion: &mut Criterion) {
                 || orders(codec),
                 |batch| batch.finish(None),
                 BatchSize::LargeInput,
-            )
+            );
         });
     }
     group.finish();

@@ -40,7 +40,7 @@ const BATCH_BYTES: [(&str, usize); 2] = [("16_KiB_batches", 16_384), ("1_MB_batc
 fn choose_partition(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("send_path/partition_of_key");
     group.bench_function("8_bytes", |bench| {
-        bench.iter(|| partition_of_key(black_box(b"key-1234"), 6))
+        bench.iter(|| partition_of_key(black_box(b"key-1234"), 6));
     });
     group.finish();
 }
@@ -173,7 +173,7 @@ fn producer(criterion: &mut Criterion) {
         };
         let producer = runtime.block_on(make);
         group.bench_function(name, |bench| {
-            bench.iter(|| runtime.block_on(send(&producer, &clock)))
+            bench.iter(|| runtime.block_on(send(&producer, &clock)));
         });
     }
     group.finish();

@@ -253,7 +253,7 @@ impl Options {
                 "--test" => has_test_flag = true,
                 "--out" => options.out = Some(PathBuf::from(arguments.next().expect("--out DIR"))),
                 other if other.starts_with('-') => {
-                    eprintln!("snapshot_swap: {other} has no meaning here")
+                    eprintln!("snapshot_swap: {other} has no meaning here");
                 }
                 _ => options.filters.push(argument),
             }

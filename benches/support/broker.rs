@@ -45,7 +45,7 @@ impl Connector for InMemory {
         tokio::spawn(async move {
             serve(far, move |call: Call| reply(&call, partitions))
                 .await
-                .unwrap()
+                .unwrap();
         });
         std::future::ready(Ok(near))
     }

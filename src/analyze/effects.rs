@@ -104,7 +104,7 @@ impl FlowResults {
         match RunEvent::of(event) {
             Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),
             Some(RunEvent::Command(command)) => {
-                replace(&mut self.commands, command, |command| &command.name)
+                replace(&mut self.commands, command, |command| &command.name);
             }
             _ => {}
         }

@@ -26,7 +26,7 @@ impl Labels {
     pub(super) fn fold(&mut self, event: &Event) {
         match RunEvent::of(event) {
             Some(RunEvent::Label { step, label }) => {
-                self.steps.entry(label.clone()).or_default().push(step.0)
+                self.steps.entry(label.clone()).or_default().push(step.0);
             }
             Some(RunEvent::MayChangeNothing { step }) => {
                 self.may_change_nothing.insert(*step);

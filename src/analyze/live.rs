@@ -109,7 +109,7 @@ impl Live {
             }
             Event::App(event) => match &event.event {
                 AppEvent::Progress(progress) => {
-                    self.group(&event.app).role = LiveRole::App(Some(*progress))
+                    self.group(&event.app).role = LiveRole::App(Some(*progress));
                 }
                 AppEvent::Input { topic } => self.uses(&event.app, topic),
                 _ => {}
@@ -117,7 +117,7 @@ impl Live {
             Event::PartitionFirstUsed { group, topic, .. }
                 if self.is_beside_apps(owner_of(group)) =>
             {
-                self.uses(group, topic)
+                self.uses(group, topic);
             }
             Event::StepRequested {
                 step,

@@ -321,13 +321,13 @@ mod tests {
         let meters = folded(
             &Sample::new(&[("steady", 1), ("foreign", 1)])
                 .second("steady", 0, |second| {
-                    second.metadata_requests = reasons(&[("start", 1)])
+                    second.metadata_requests = reasons(&[("start", 1)]);
                 })
                 .second("steady", 1, |second| {
-                    second.metadata_requests = reasons(&[("age", 2)])
+                    second.metadata_requests = reasons(&[("age", 2)]);
                 })
                 .second("steady", 2, |second| {
-                    second.metadata_requests = reasons(&[("age", 3)])
+                    second.metadata_requests = reasons(&[("age", 3)]);
                 })
                 .second("foreign", 0, |second| second.metadata_requests = None),
         );
@@ -397,7 +397,7 @@ mod tests {
             .collect();
         let meters = folded(
             &Sample::new(&[("steady", 1)]).second("steady", 0, |second| {
-                second.metadata_requests = Some(reasons)
+                second.metadata_requests = Some(reasons);
             }),
         );
         let counts = meters.groups[0].metadata_requests.as_ref().unwrap();
@@ -407,7 +407,7 @@ mod tests {
     #[test]
     fn a_histogram_that_cannot_be_read_is_counted() {
         let damage = |second: &mut GroupSecond| {
-            second.histograms = BTreeMap::from([("response_ok".to_owned(), "*".to_owned())])
+            second.histograms = BTreeMap::from([("response_ok".to_owned(), "*".to_owned())]);
         };
         assert_eq!(
             folded(&Sample::new(&[("steady", 1)]).second("steady", 0, damage)).unreadable,

@@ -121,7 +121,7 @@ impl Replication {
                 }
             }
             (_, Some(RunEvent::Followers { samples })) if self.suspects.len() < SECONDS_MAX => {
-                self.followers(*time_us, samples)
+                self.followers(*time_us, samples);
             }
             _ => {}
         }

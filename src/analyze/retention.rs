@@ -61,7 +61,7 @@ fn add_set_by_steps(value: &toml::Value, topic: &str, properties: &mut Vec<(Stri
                         );
                     }
                     toml::Value::Array(_) | toml::Value::Table(_) => {
-                        add_set_by_steps(value, topic, properties)
+                        add_set_by_steps(value, topic, properties);
                     }
                     _ => properties.push((key.clone(), text_of(value))),
                 }

@@ -226,10 +226,10 @@ fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
                 }
                 (_, Found::Other(TopicSetting::Partitions(count))) => topic.partitions = *count,
                 (_, Found::Other(TopicSetting::Replication(factor))) => {
-                    topic.replication = Replication::Factor(*factor)
+                    topic.replication = Replication::Factor(*factor);
                 }
                 (_, Found::Other(TopicSetting::Assignment(rows))) => {
-                    topic.replication = Replication::Assignment(rows.clone())
+                    topic.replication = Replication::Assignment(rows.clone());
                 }
                 (TopicSetting::Property { name, .. }, Found::Absent) => {
                     topic.config.remove(name);

@@ -111,7 +111,7 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
             kind,
             name,
             subjects,
-        })
+        });
     };
     add(
         Check::End,

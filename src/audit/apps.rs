@@ -285,7 +285,7 @@ impl AppLogCheck<'_> {
                     }
                     Some((records, _)) => {
                         seen.found +=
-                            u64::from(*records) * u64::from(batch.base_offset >= self.start)
+                            u64::from(*records) * u64::from(batch.base_offset >= self.start);
                     }
                     None if claims.indeterminate.contains(&batch.fingerprint) => {
                         seen.written_without_ack +=

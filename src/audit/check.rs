@@ -138,7 +138,7 @@ impl PartitionCheck {
                     seen += 1;
                     match &mut self.shape {
                         Some(shape) if batch.is_control => {
-                            shape.marker(&record, batch.txn_producer_id)
+                            shape.marker(&record, batch.txn_producer_id);
                         }
                         Some(shape) => shape.record(&entry, batch.txn_producer_id),
                         None => {}

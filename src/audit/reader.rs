@@ -297,7 +297,7 @@ fn classify(view: &ClusterView, topics: &[TopicName], index: &Index) -> Classifi
             .find(|topic| topic.name == partition.topic);
         match topic.map(|topic| (topic.error, topic.partition(partition.partition))) {
             Some((Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) | None, None)) => {
-                classified.gone.push(partition.clone())
+                classified.gone.push(partition.clone());
             }
             Some((Some(code), None)) => {
                 classified.waiting.insert(

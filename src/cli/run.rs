@@ -204,7 +204,7 @@ pub(super) async fn execute(
     file.map_or(Ok(()), |file| junit::begin(file, name))?;
     // Ignore a failure to record the error: the original error is more useful.
     let record = |name: &str, error: String| {
-        _ = file.map(|file| junit::write(file, &unfinished(name, &error)))
+        _ = file.map(|file| junit::write(file, &unfinished(name, &error)));
     };
     let prepared = prepare
         .await

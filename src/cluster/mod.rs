@@ -48,6 +48,8 @@ mod subnet;
 pub(crate) mod temporary;
 mod zookeeper;
 
+#[cfg(test)]
+pub(crate) use docker::RequestCounts;
 pub use docker::{DockerCluster, UpOptions};
 pub(crate) use docker::{SavedLog, SavedLogs};
 pub use error::ClusterError;

@@ -268,7 +268,7 @@ impl EventLoop {
                 self.summary.failed.push((step, outcome));
             }
             Instruction::GroupAcknowledged(step) => {
-                self.context.observer.acknowledged(step, clock.now())
+                self.context.observer.acknowledged(step, clock.now());
             }
             Instruction::GroupFinished(step, outcome) => self.context.finished(step, outcome),
             Instruction::Until(moment) => {
@@ -394,7 +394,7 @@ impl Attempt {
     pub(crate) fn request(&self) {
         self.requested.get_or_init(|| {
             self.observer
-                .requested(&self.step, self.nodes.clone(), self.injector.clock.now())
+                .requested(&self.step, self.nodes.clone(), self.injector.clock.now());
         });
     }
 

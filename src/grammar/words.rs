@@ -4,7 +4,7 @@
 use super::NAME_BYTES_MAX;
 use super::problem::{Collector, Problem};
 use super::raw::At;
-use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
+use crate::ids::HostPort;
 use crate::model::Comparison;
 
 /// A name that is valid for a Kafka topic, a client id and a directory.

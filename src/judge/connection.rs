@@ -78,7 +78,7 @@ impl Tracker {
                     .map(|at| connection.calls.remove(at));
             }
             OnWire::Access(event) => {
-                self.report_access(at, connection.instance, connection.node, *event)
+                self.report_access(at, connection.instance, connection.node, *event);
             }
             _ => {}
         }
@@ -87,13 +87,13 @@ impl Tracker {
             match (observed, call) {
                 (OnWire::Request(call), _) => self.request(index, &mut connection, call),
                 (OnWire::Response(_, bytes, reply), Some(call)) => {
-                    self.response(at, index, &mut connection, (&call, reply), *bytes)
+                    self.response(at, index, &mut connection, (&call, reply), *bytes);
                 }
                 (OnWire::Unanswered(_), Some(call)) => {
-                    self.unanswered(at, index, &mut connection, &call)
+                    self.unanswered(at, index, &mut connection, &call);
                 }
                 (OnWire::Closed { by_client }, _) => {
-                    self.closed(at, index, &connection, *by_client)
+                    self.closed(at, index, &connection, *by_client);
                 }
                 (OnWire::Injected(duration), _) => self.injected(at, index, *duration),
                 (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),

@@ -680,7 +680,7 @@ impl Instance {
         stalls.order_by_key(|(_, from, _)| *from);
         match stalls.first_mut() {
             Some((_, from, _)) => {
-                *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from))
+                *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from));
             }
             None => stalls.extend(
                 self.pace

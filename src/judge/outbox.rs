@@ -201,7 +201,7 @@ fn rebase(event: &mut Event, shift: &dyn Fn(&mut i64)) {
             }
         }
         Event::PartitionFirstUsed { due_us, .. } | Event::DeliveredAfterChange { due_us, .. } => {
-            shift(due_us)
+            shift(due_us);
         }
         Event::RecordErrors {
             first_us, last_us, ..

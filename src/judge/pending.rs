@@ -123,7 +123,7 @@ impl Tracker {
                 symptom,
                 since,
                 usual,
-            })
+            });
         };
         for (_, since, is_sent) in instance
             .stalls(now)

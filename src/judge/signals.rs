@@ -337,14 +337,14 @@ impl Tracker {
                 }
             }
             (OnWire::HandshakeFailed(Handshake::Sasl, why), _) => {
-                self.signals.failed(at, connection, Stage::Login, why)
+                self.signals.failed(at, connection, Stage::Login, why);
             }
             (OnWire::HandshakeFailed(Handshake::Tls, why), _) => {
-                self.signals.failed(at, connection, Stage::Tls, why)
+                self.signals.failed(at, connection, Stage::Tls, why);
             }
             (OnWire::TlsFailed(why), _) => {
                 self.signals
-                    .failed(at, connection, Stage::Tls, &format!("the broker {why}"))
+                    .failed(at, connection, Stage::Tls, &format!("the broker {why}"));
             }
             (OnWire::Violation(why), _) => self.signals.failed(
                 at,

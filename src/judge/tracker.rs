@@ -155,7 +155,7 @@ impl Tracker {
             } => self.observe_group((*requested_at, at), group.as_deref(), found.clone()),
             Input::Process(instance, state) => self.set_state(at, *instance, *state),
             Input::Reported(instance, is_acknowledged) => {
-                self.reported(*instance, *is_acknowledged)
+                self.reported(*instance, *is_acknowledged);
             }
             Input::Output {
                 instance,
@@ -395,7 +395,7 @@ impl Tracker {
             u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
         match (&call.body, &reply.content) {
             (Body::Metadata(_), _) => {
-                self.metadata(at, index, connection.node, (call, bytes), topics)
+                self.metadata(at, index, connection.node, (call, bytes), topics);
             }
             (Body::Produce(produce), _) => {
                 self.rejections
@@ -403,7 +403,7 @@ impl Tracker {
                 self.produced(at, index, connection.node, call.sent_at, produce, reply);
             }
             (Body::Fetch(fetch), _) => {
-                self.fetched(at, index, connection, (call, reply), fetch.max_wait)
+                self.fetched(at, index, connection, (call, reply), fetch.max_wait);
             }
             (_, Content::Capped(apis)) => {
                 for &(api, broker_version, offered_version) in apis {
@@ -695,7 +695,7 @@ impl Tracker {
             match error.or(reply.and_then(|reply| reply.error)) {
                 Some(code) => {
                     self.reads
-                        .failed(at, connection.node, partition, code, &mut self.outbox)
+                        .failed(at, connection.node, partition, code, &mut self.outbox);
                 }
                 None => self.reads.served(
                     (at, since),

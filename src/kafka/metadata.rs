@@ -297,7 +297,11 @@ impl SnapshotChanges {
             match old.topic(name) {
                 Some(before) if Arc::ptr_eq(before, topic) => {}
                 before => {
-                    changes.compare_topic(name, before.map(|before| (old, &**before)), (new, topic))
+                    changes.compare_topic(
+                        name,
+                        before.map(|before| (old, &**before)),
+                        (new, topic),
+                    );
                 }
             }
         }

@@ -37,7 +37,7 @@ fn lines() -> String {
             let mut keys = Keys::new(NonZeroU32::new(1_000).unwrap(), seed);
             let mut key = |round| String::from_utf8(keys.key(round).to_vec()).unwrap();
             let mut line = |what: &str, value: &str| {
-                writeln!(text, "{group} {} {what} {value}", producer.0).unwrap()
+                writeln!(text, "{group} {} {what} {value}", producer.0).unwrap();
             };
             line("constant", &times(DueTimes::constant(3.7, producer, 10)));
             line("poisson", &times(DueTimes::poisson(20.0, arrivals)));

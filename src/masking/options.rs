@@ -129,7 +129,7 @@ impl Options {
     pub(super) fn scan_argument(&mut self, word: &str, found: &mut Vec<Range<usize>>) {
         match self.pending.take() {
             Some(argument) if !NOT_A_PASSWORD.is_in_head(word) => {
-                found.extend(password(word, 0..word.len(), argument))
+                found.extend(password(word, 0..word.len(), argument));
             }
             _ => self.scan_from(word, 0, found),
         }
@@ -159,10 +159,10 @@ impl Options {
                 Some("") => self.pending = Some(argument),
                 Some(value) => at = read_argument(line, line.len() - value.len(), argument, found),
                 None if rest.starts_with('=') => {
-                    at = at.max(read_argument(line, option_end + 1, argument, found))
+                    at = at.max(read_argument(line, option_end + 1, argument, found));
                 }
                 None if option_bytes == 2 => {
-                    at = at.max(read_argument(line, option_end, argument, found))
+                    at = at.max(read_argument(line, option_end, argument, found));
                 }
                 None => {}
             }

@@ -52,7 +52,7 @@ pub(crate) fn embed_for(
                     copies.insert(name, copy);
                 }
                 Err((message, hint)) => {
-                    problems.push(Problem::error(span.clone(), message).hint(hint))
+                    problems.push(Problem::error(span.clone(), message).hint(hint));
                 }
             }
             if bytes > text.len().max(PLAN_BYTES_MAX as usize) {

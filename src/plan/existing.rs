@@ -168,7 +168,7 @@ fn in_table(table: &mut DeTable<'_>, grammar: &Table, prefix: &str) {
 fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
     match (kind, value) {
         (Kind::Table(grammar) | Kind::Tables(grammar), DeValue::Table(table)) => {
-            in_table(table, grammar, prefix)
+            in_table(table, grammar, prefix);
         }
         (Kind::Tables(_), DeValue::Array(items)) => {
             for item in items.iter_mut() {
@@ -186,7 +186,7 @@ fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
             }
         }
         (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => {
-            name.to_mut().insert_str(0, prefix)
+            name.to_mut().insert_str(0, prefix);
         }
         (
             Kind::Target

@@ -232,7 +232,7 @@ fn producer_properties() -> Value {
         match setting.support {
             Support::Honoured => {}
             Support::NotYet { .. } => {
-                schema["description"] = json!("Accepted, but ignored by the native producer.")
+                schema["description"] = json!("Accepted, but ignored by the native producer.");
             }
             Support::Refused(_) | Support::Unknown => continue,
         }

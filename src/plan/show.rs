@@ -542,7 +542,7 @@ fn group_json(group: &ProducerSpec, value_bytes: Option<usize>) -> Value {
         }
         Load::Max => value["rate_per_second"] = json!("max"),
         Load::Closed { wait, every } => {
-            value["closed"] = json!({ "wait_ms": millis(wait), "every_ms": millis(every) })
+            value["closed"] = json!({ "wait_ms": millis(wait), "every_ms": millis(every) });
         }
     }
     value

@@ -199,7 +199,7 @@ pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
     for (node, control) in &map.nodes {
         match control {
             NodeControl::Container(name) | NodeControl::Pod(name) => {
-                lines.push(format!("node {node}: the container {name}"))
+                lines.push(format!("node {node}: the container {name}"));
             }
             NodeControl::Commands {
                 commands, shell, ..

@@ -135,7 +135,7 @@ impl BrokerPoll<'_> {
             // A failed ListOffsets request does not make the broker silent. The next poll shows
             // whether it is reachable.
             Err(PollError::Silent(error)) => {
-                tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed")
+                tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed");
             }
             Err(PollError::Interrupted) => return Err(PollError::Interrupted),
         }

@@ -42,10 +42,10 @@ impl TailObserver for ProbeState {
                 match &record.change {
                     Change::TopicCreated { topic, .. } => self.adopt(topic),
                     Change::PartitionCreated { key, after } => {
-                        self.internal_isr(at, &key.topic, key.partition, after)
+                        self.internal_isr(at, &key.topic, key.partition, after);
                     }
                     Change::PartitionChanged(step) => {
-                        self.internal_isr(at, &step.key.topic, step.key.partition, &step.after)
+                        self.internal_isr(at, &step.key.topic, step.key.partition, &step.after);
                     }
                     _ => {}
                 }

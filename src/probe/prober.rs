@@ -230,9 +230,9 @@ async fn run(
     // requests.
     let report = |second, at, is_last| {
         if is_last {
-            last_second = second
+            last_second = second;
         } else {
-            report_cost(second, at)
+            report_cost(second, at);
         }
     };
     each_second(clock, clock.now(), shared.events.origin(), &until, report).await;

@@ -32,7 +32,7 @@ impl RunFolder {
             match create_private(&path) {
                 Ok(()) => return Ok(Self { path }),
                 Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
-                    path = root.join(format!("{name}-{attempt}"))
+                    path = root.join(format!("{name}-{attempt}"));
                 }
                 Err(e) => return Err(RecordError::io("create", &path)(e)),
             }

@@ -97,7 +97,7 @@ impl StepLedger {
         }
         match &timed.event {
             Event::StepAcknowledged { step } => {
-                self.change(*step, |row| row.acknowledged_us = Some(timed.time_us))
+                self.change(*step, |row| row.acknowledged_us = Some(timed.time_us));
             }
             Event::StepObserved { step, detail } => self.change(*step, |row| {
                 row.observed_us = Some(timed.time_us);

@@ -114,9 +114,9 @@ impl Headline {
         let mut feeder = Vec::new();
         let mut add = |is_of_producers: bool, row: Option<HeadlineRow>| {
             if is_of_producers && findings.has_feeder {
-                feeder.extend(row)
+                feeder.extend(row);
             } else {
-                rows.extend(row)
+                rows.extend(row);
             }
         };
         add(true, records);

@@ -563,7 +563,7 @@ impl Run<'_> {
         for workload in &self.workloads {
             workload
                 .verify(self.setting(cluster), events, &|text| {
-                    self.screen.stage(text)
+                    self.screen.stage(text);
                 })
                 .await;
         }

@@ -255,9 +255,9 @@ fn printable(bytes: &[u8]) -> String {
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
             if character.is_control() {
-                text.extend(character.escape_default())
+                text.extend(character.escape_default());
             } else {
-                text.push(character)
+                text.push(character);
             }
         }
         text += &chunk.invalid().escape_ascii().to_string();

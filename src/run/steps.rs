@@ -168,7 +168,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::fault::Scope;
     use crate::model::{Down, Target};
     use crate::record::channel;
     use crate::record::course::{NodeEffect, Subject};
@@ -184,7 +183,7 @@ mod tests {
         );
         NumberedStep {
             number: StepNumber(number),
-            scope: Scope::default(),
+            scope: Default::default(),
             operation,
         }
     }

@@ -218,7 +218,7 @@ pub(super) fn ignore_ctrl_z(screen: &Screen) -> Option<AbortOnDropHandle<()>> {
     let signals = signal(SignalKind::from_raw(rustix::process::Signal::TSTP.as_raw()));
     let mut signals = signals
         .inspect_err(|error| {
-            screen.error(&format!("Ctrl-Z would leave the faults in force: {error}"))
+            screen.error(&format!("Ctrl-Z would leave the faults in force: {error}"));
         })
         .ok()?;
     let screen = screen.clone();

@@ -193,7 +193,7 @@ pub(super) async fn validate(
             {
                 Ok(()) => continue,
                 Err(error) if error.code().is_some_and(rejects_placement) => {
-                    rejects_assignments = true
+                    rejects_assignments = true;
                 }
                 Err(error) => return Err(TopicsError::from(error).into()),
             }

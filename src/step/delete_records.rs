@@ -268,7 +268,7 @@ mod tests {
         let offsets = |of: &[i64]| {
             (0..)
                 .zip(of)
-                .map(|(index, offset)| (words::partition("t", index), *offset))
+                .map(|(index, offset)| (crate::ids::orders(index), *offset))
                 .collect::<Offsets>()
         };
         let wanted = |before| new_starts(&offsets(&[2, 5]), offsets(&[9, 7]), before);
@@ -278,7 +278,7 @@ mod tests {
         assert_eq!(
             wanted(Some(8)),
             Err(Outcome::Failed(
-                "offset 8 is above the high watermark of t/1 (7); nothing was deleted".into()
+                "offset 8 is above the high watermark of orders/1 (7); nothing was deleted".into()
             ))
         );
     }

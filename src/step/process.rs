@@ -150,11 +150,11 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
     match how {
         Down::Kill => {
             step.fault(step.cluster().kill(node), Duration::ZERO, undo(node))
-                .await?
+                .await?;
         }
         Down::Stop { grace } => {
             step.fault(step.cluster().stop(node, grace), grace, undo(node))
-                .await?
+                .await?;
         }
     }
     confirm_down(&step, node).await

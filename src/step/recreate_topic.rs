@@ -175,7 +175,7 @@ impl Injector {
             match self.admin.create_topics(std::slice::from_ref(new)).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.code() == Some(EXISTS) && self.clock.now() < deadline => {
-                    tokio::time::sleep(RETRY_BACKOFF).await
+                    tokio::time::sleep(RETRY_BACKOFF).await;
                 }
                 Err(error) => {
                     return Err(Outcome::Failed(format!(

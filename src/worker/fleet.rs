@@ -235,7 +235,7 @@ impl GroupHandle for WorkerLinks {
             link.send(Command::Load(LoadCommand::Finish(drain)));
         }
         Box::pin(async move {
-            _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await
+            _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await;
         })
     }
 }
@@ -265,7 +265,7 @@ impl Remote for WorkerLinks {
             link.send(Command::Signal {
                 id,
                 signal: signal.to_owned(),
-            })
+            });
         };
         Ok(Process::remote(
             stream::poll_fn(move |context| output.poll_recv(context)).boxed(),

@@ -98,7 +98,7 @@ impl Job {
                 };
                 match status_of(pod) {
                     PodStatus::Running if waiting.remove(&worker) => {
-                        running.push((worker, name_of(pod)))
+                        running.push((worker, name_of(pod)));
                     }
                     PodStatus::Failed(why) if waiting.contains(&worker) => return Err(failed(why)),
                     PodStatus::PullFailed(why)

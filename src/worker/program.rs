@@ -215,7 +215,7 @@ impl Worker {
                 Command::Signal { id, signal } => {
                     _ = signals
                         .get(&id)
-                        .map(|member| member.send(signal_named(&signal)))
+                        .map(|member| member.send(signal_named(&signal)));
                 }
             }
         }

@@ -165,7 +165,7 @@ async fn a_fenced_broker_without_replicas() {
 #[tokio::test]
 async fn another_command_that_is_active_and_then_killed() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_beside_another_command().await
+        cluster.check_beside_another_command().await;
     })
     .await;
 }
@@ -173,7 +173,7 @@ async fn another_command_that_is_active_and_then_killed() {
 #[tokio::test]
 async fn commands_that_start_at_the_same_instant() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_simultaneous_commands().await
+        cluster.check_simultaneous_commands().await;
     })
     .await;
 }
@@ -188,7 +188,7 @@ async fn a_broker_that_dies_during_the_fault() {
             } else {
                 std::fs::write(&down, "")
             }
-            .unwrap()
+            .unwrap();
         };
         cluster.check_failure_during_a_fault(&set_running).await;
     })
@@ -202,7 +202,7 @@ async fn a_journal_that_cannot_be_written_stops_no_repair() {
         let damage = || {
             std::fs::rename(&journals, journals.with_extension("old"))
                 .and_then(|()| std::fs::write(&journals, ""))
-                .unwrap()
+                .unwrap();
         };
         cluster.check_repair_without_a_journal(&damage).await;
     })

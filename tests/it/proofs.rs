@@ -202,7 +202,7 @@ fn misleading(text: &str) -> String {
             .insert(key.to_owned(), value);
     };
     change("topic", &|topic| {
-        set(topic, "unclean.leader.election.enable", true.into())
+        set(topic, "unclean.leader.election.enable", true.into());
     });
     change("producers", &|group| {
         if !group.contains_key("transaction") {

@@ -186,7 +186,7 @@ fn without_corrected_rows(report: &str) -> String {
             .filter(|_| has_label("Consumers"))
         {
             Some((before, after)) => {
-                kept.extend([before, &after[after.find([';', '\n']).unwrap()..]])
+                kept.extend([before, &after[after.find([';', '\n']).unwrap()..]]);
             }
             None if is_corrected => {}
             None => kept.push_str(line),

@@ -184,7 +184,7 @@ impl Apps {
                 };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => {
-                app.audit = audit
+                app.audit = audit;
             }
             // The log cannot show the loss of unacknowledged batches, so it cannot prove that
             // nothing was lost.
@@ -279,7 +279,7 @@ impl Apps {
                 app.replaced_group.get_or_insert((from, to));
             }
             AppEvent::GroupResumed { group } => {
-                _ = app.replaced_group.take_if(|(former, _)| *former == group)
+                _ = app.replaced_group.take_if(|(former, _)| *former == group);
             }
             AppEvent::SecondGroup => app.has_joined_several_groups = true,
             AppEvent::Undecided => app.is_undecided = true,
@@ -346,7 +346,7 @@ impl Apps {
                 });
             }
             AppEvent::CommittedUnacknowledged { for_us, .. } => {
-                app.early_commits.push(millis(time_us - for_us)..at_ms)
+                app.early_commits.push(millis(time_us - for_us)..at_ms);
             }
             AppEvent::Problem {
                 node,
@@ -430,7 +430,7 @@ impl Apps {
                 .lost_coordinators
                 .push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => {
-                waits.transactions.push(time_us - for_us..*time_us)
+                waits.transactions.push(time_us - for_us..*time_us);
             }
             AppEvent::Client(client) => {
                 app.clients.insert(client);

@@ -207,7 +207,7 @@ fn no_loss_in_an_incomplete_audit_is_unknown() {
         ),
         (
             whole().audit_ended(21_000, |ended| {
-                ended.unidentified = vec!["steady".to_owned()]
+                ended.unidentified = vec!["steady".to_owned()];
             }),
             "the audit is incomplete: records of group",
         ),

@@ -296,7 +296,7 @@ fn replication_is_the_limit_only_if_the_leader_alone_is_faster() {
             },
             |run| {
                 run.load_test.as_mut().unwrap().limit =
-                    Some(Limit::of(LimitKind::Unknown, String::new()))
+                    Some(Limit::of(LimitKind::Unknown, String::new()));
             },
         );
         assert_eq!(

@@ -198,9 +198,9 @@ impl<'a> Design<'a> {
         for _ in 0..20 {
             let middle = f64::midpoint(low, high);
             if expected(middle) < observed {
-                low = middle
+                low = middle;
             } else {
-                high = middle
+                high = middle;
             }
         }
         high

@@ -56,7 +56,7 @@ impl Signals {
                 self.closing_us.get_or_insert(*time_us);
             }
             Event::StepRequested { .. } | Event::PhaseStarted { .. } => {
-                self.keep_around(once.second)
+                self.keep_around(once.second);
             }
             Event::Second(group) => {
                 if group.stalled_pairs > Some(0) {
@@ -167,7 +167,7 @@ impl Signals {
             }
             Event::ConsumerGroup(envelope) => match &envelope.event {
                 GroupEvent::Joined { .. } => {
-                    self.add(Some(&envelope.group), key(What::Rebalanced, None), once, "")
+                    self.add(Some(&envelope.group), key(What::Rebalanced, None), once, "");
                 }
                 GroupEvent::Process {
                     state: ProcessState::Exited,
@@ -182,12 +182,12 @@ impl Signals {
                     }
                 }
                 GroupEvent::Pause(pause) => {
-                    self.keep_around(once.second - pause.for_us / SECOND_US)
+                    self.keep_around(once.second - pause.for_us / SECOND_US);
                 }
                 _ => {}
             },
             Event::App(envelope) => {
-                self.add_app_event(&envelope.app, &envelope.event, *time_us, once)
+                self.add_app_event(&envelope.app, &envelope.event, *time_us, once);
             }
             Event::Broker(sample) => {
                 if let Some(usage) = &sample.usage {
@@ -209,7 +209,7 @@ impl Signals {
 
     fn add_app_event(&mut self, app: &str, event: &AppEvent, time_us: i64, once: Sample) {
         let mut failed = |stage, node: &BrokerId, text: &str| {
-            self.add(Some(app), key(What::Failed(stage), Some(*node)), once, text)
+            self.add(Some(app), key(What::Failed(stage), Some(*node)), once, text);
         };
         match event {
             AppEvent::Problem {

@@ -173,7 +173,7 @@ impl Timeline {
                 }
             }
             GroupEvent::StateLoaded { process, for_us } => {
-                self.process(process).loads.push(at_us - for_us..at_us)
+                self.process(process).loads.push(at_us - for_us..at_us);
             }
             GroupEvent::SlowCommit { process, for_us } => {
                 // A commit in progress is reported again with every heartbeat.
@@ -184,7 +184,7 @@ impl Timeline {
                 commits.push(from_us..at_us);
             }
             GroupEvent::SessionExpired { process, for_us } => {
-                self.process(process).expiries.push(at_us - for_us..at_us)
+                self.process(process).expiries.push(at_us - for_us..at_us);
             }
             GroupEvent::PollTimeout { process } => self.process(process).poll_timeouts.push(at_us),
             GroupEvent::Left { process } => self.process(process).leaves.push(at_us),
@@ -197,7 +197,7 @@ impl Timeline {
             GroupEvent::Pause(_) | GroupEvent::Blocked { .. }
                 if self.pauses.len() + self.blocked.len() >= PAUSES_MAX =>
             {
-                self.dropped += 1
+                self.dropped += 1;
             }
             // A pause is recorded again when a reordered record shows that it began earlier.
             GroupEvent::Pause(pause) => match self
@@ -217,7 +217,7 @@ impl Timeline {
                 self.added.insert(partition, (at_us, None));
             }
             GroupEvent::FirstConsumed { partition } => {
-                self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us)
+                self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us);
             }
             GroupEvent::FinalOffsets { partitions } => self.offsets = partitions,
             GroupEvent::Anomaly(anomaly) => self.anomalies.push(anomaly),

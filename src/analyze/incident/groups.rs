@@ -237,7 +237,7 @@ fn explanation(
     match totals.catch_up_ms {
         None => text += &parts.remark("the group never caught up".to_owned()),
         Some(ms @ 1_000..) => {
-            text += &parts.remark(format!("catching up took {} s", seconds(ms * 1_000)))
+            text += &parts.remark(format!("catching up took {} s", seconds(ms * 1_000)));
         }
         Some(_) => {}
     }

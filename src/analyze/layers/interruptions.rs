@@ -64,10 +64,10 @@ impl Interruptions {
                 }
             }
             AppEvent::Bootstrapped { node } if self.quota.take() => {
-                app.bootstraps_us.entry(*node).or_default().push(time_us)
+                app.bootstraps_us.entry(*node).or_default().push(time_us);
             }
             AppEvent::Rebalance { took_us, .. } if self.quota.take() => {
-                app.rebalances.push(time_us - took_us..time_us)
+                app.rebalances.push(time_us - took_us..time_us);
             }
             AppEvent::Exit(_)
             | AppEvent::Process {

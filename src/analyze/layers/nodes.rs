@@ -151,7 +151,7 @@ mod tests {
     fn a_node_is_down_by_a_step_or_by_its_container_state() {
         let state = |name: &'static str| {
             move |seen: &mut crate::record::broker_second::BrokerSecond| {
-                seen.state = Some(name.to_owned())
+                seen.state = Some(name.to_owned());
             }
         };
         let by_steps = Sample::new(&[])

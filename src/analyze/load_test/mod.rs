@@ -129,7 +129,7 @@ impl LoadTestFold {
             }
             _ if !self.is_load_test => {}
             (_, Some(LoadEvent::Configured(configuration))) => {
-                self.configuration.clone_from(configuration)
+                self.configuration.clone_from(configuration);
             }
             (_, Some(LoadEvent::LinkProbed { node, link })) => {
                 self.links.insert(*node, *link);

@@ -39,7 +39,7 @@ fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
                 "{key:?}: {value}, not {expected}"
             ),
             (Err(unknown), Err(why)) => {
-                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}")
+                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}");
             }
             (value, expected) => panic!("{key:?}: {value:?}, not {expected:?}"),
         }
@@ -378,7 +378,7 @@ fn excluded_windows_are_not_counted() {
             expected,
         ) {
             (Err(unknown), Err(why)) => {
-                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}")
+                assert!(unknown.to_string().contains(why), "{key:?}: {unknown}");
             }
             (value, expected) => assert_eq!(value.ok(), expected.ok(), "{key:?} except {except:?}"),
         }

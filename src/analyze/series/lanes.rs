@@ -264,7 +264,7 @@ impl PartitionLane {
                     mark.offset,
                 )),
                 None if points.last().is_some_and(|(_, offset)| offset.is_some()) => {
-                    points.push((scale.begin_ms(bucket + 1), None))
+                    points.push((scale.begin_ms(bucket + 1), None));
                 }
                 None => {}
             }

@@ -81,7 +81,7 @@ impl GroupSeries {
     ) {
         let mut requests = Known::default();
         requests.add(second.metadata_requests.clone(), |sum, by_reason| {
-            *sum = by_reason
+            *sum = by_reason;
         });
         let load = GroupBucket {
             samples: SampleCount::once(worker),

@@ -61,7 +61,7 @@ impl Series {
                 self.caches.fold(timed);
             }
             Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => {
-                self.phases.push((*phase, millis(timed.time_us)))
+                self.phases.push((*phase, millis(timed.time_us)));
             }
             Event::Second(second) => {
                 let bucket = self.bucket(second.second);

@@ -39,14 +39,14 @@ impl Storm {
                     self.clients
                         .producers(parts, timed.time_us, second)
                         .is_err(),
-                )
+                );
             }
             Event::RequesterSecond(second) => {
                 self.unreadable += u64::from(
                     self.clients
                         .requesters(parts, timed.time_us, second)
                         .is_err(),
-                )
+                );
             }
             Event::MetadataRequest {
                 group,

@@ -406,13 +406,13 @@ impl FlowCheck {
             match (outputs, input.state) {
                 (0, InputState::Filtered) => filtered += 1,
                 (_, InputState::Filtered) if has_condition => {
-                    find(FindingKind::Unexpected, &mut unexpected)
+                    find(FindingKind::Unexpected, &mut unexpected);
                 }
                 (0, InputState::DeadLettered) => {
-                    find(FindingKind::DeadLettered, &mut dead_lettered)
+                    find(FindingKind::DeadLettered, &mut dead_lettered);
                 }
                 (0, InputState::Passed) if self.gaps.is_empty() => {
-                    find(FindingKind::Missing, &mut missing)
+                    find(FindingKind::Missing, &mut missing);
                 }
                 (0, InputState::Passed | InputState::Fetched) => unconfirmed += 1,
                 (0, InputState::Unassigned) => self.tally.unassigned += 1,

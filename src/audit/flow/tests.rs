@@ -110,14 +110,14 @@ fn check(setup: FlowSetup, inputs: &str, outputs: &str, dead_letters: &str) -> F
     let mut check = FlowCheck::new(setup);
     inputs.visit(0, |entry| _ = check.input(&partition("in"), entry));
     Log::of(outputs).visit(1_000, |entry| {
-        check.output(&source, &partition("out"), entry)
+        check.output(&source, &partition("out"), entry);
     });
     Log::of(dead_letters).visit(1_000, |entry| {
-        check.dead_letter(&source, &partition("dead"), entry)
+        check.dead_letter(&source, &partition("dead"), entry);
     });
     let (mut outcome, mut examples) = check.finish();
     inputs.visit(0, |entry| {
-        _ = examples.input(&partition("in"), entry, &mut outcome.findings)
+        _ = examples.input(&partition("in"), entry, &mut outcome.findings);
     });
     outcome
 }
@@ -195,7 +195,7 @@ fn an_input_whose_output_is_behind_an_open_transaction_is_lag() {
     Log::of(FOUR).visit(0, |entry| _ = check.input(&partition("in"), entry));
     Log::of("x #0").visit(0, |entry| check.output(&source, &partition("out"), entry));
     Log::of("x #0; x #2; x #3").visit(0, |entry| {
-        check.hidden_output(&source, &partition("out"), entry)
+        check.hidden_output(&source, &partition("out"), entry);
     });
     assert_eq!(counts(&check.finish().0), "delivered=1 missing=1 unread=2");
 }
@@ -231,7 +231,7 @@ fn a_key_keeps_its_order_when_it_moves_to_another_input_partition() {
         Log::of("a #0; a #1").visit(0, |entry| _ = check.input(&partition("in"), entry));
         Log::of("a #2; b #3").visit(moved_ms, |entry| _ = check.input(&added, entry));
         Log::of(outputs).visit(1_000, |entry| {
-            check.output(&source, &partition("out"), entry)
+            check.output(&source, &partition("out"), entry);
         });
         check.finish().0.counts.out_of_order.unwrap()
     };

@@ -132,7 +132,7 @@ impl DockerCluster {
                     String::from_utf8_lossy(&log.contents()).into_owned(),
                 )),
                 Err(error) => {
-                    tracing::info!(%error, "no incident lists the warnings of node {}", node.id)
+                    tracing::info!(%error, "no incident lists the warnings of node {}", node.id);
                 }
             }
         }

@@ -48,6 +48,7 @@ use crate::model::ClusterConfig;
 
 pub(super) use handle::ContainerHandle;
 pub(crate) use logs::{SavedLog, SavedLogs};
+#[cfg(test)]
 pub(crate) use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;

@@ -66,7 +66,7 @@ impl DockerCluster {
                 Err(error)
                     if attempt < SUBNET_ATTEMPTS && error.to_string().contains(OVERLAP_ERROR) =>
                 {
-                    attempt += 1
+                    attempt += 1;
                 }
                 Err(error) => {
                     return Err(engine_error(format!("create the network {name}"))(error));

@@ -311,7 +311,7 @@ impl ExistingCluster {
             Ok(()) => {
                 Restorer::new(&endpoint())
                     .finish(&mut journal, |missing| {
-                        (self.progress)(Progress::Waiting { missing })
+                        (self.progress)(Progress::Waiting { missing });
                     })
                     .await
             }

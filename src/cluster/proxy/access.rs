@@ -157,7 +157,7 @@ impl KafkaProxy {
                     Some((now, self.clock.unix_time_of(now)));
             }
             AccessChange::Password { new, .. } => {
-                self.login()?.checks().revoke_before(new.expose())
+                self.login()?.checks().revoke_before(new.expose());
             }
             AccessChange::Certificate {
                 new,
@@ -183,7 +183,7 @@ impl KafkaProxy {
         self.names()?.zone.send_modify(|zone| {
             moved = zone.move_broker(broker, old).map(|()| {
                 self.observer
-                    .observe_name(self.clock.now(), broker, AccessEvent::Moved)
+                    .observe_name(self.clock.now(), broker, AccessEvent::Moved);
             });
         });
         moved.map_err(io::Error::other)

@@ -422,7 +422,7 @@ impl Session {
             Ok(None) => self.finish(side, StreamEnd::Closed, now),
             // A TLS peer closed without `close_notify`.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                self.finish(side, StreamEnd::Closed, now)
+                self.finish(side, StreamEnd::Closed, now);
             }
             Err(_) => self.finish(side, StreamEnd::Reset, now),
         }

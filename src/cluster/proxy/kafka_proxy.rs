@@ -423,7 +423,7 @@ async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Co
     while let Some(command) = commands.recv().await {
         match command {
             Command::Open(instance, sockets) => {
-                all.push(Listeners::open(Rc::clone(&shared), instance, sockets))
+                all.push(Listeners::open(Rc::clone(&shared), instance, sockets));
             }
             Command::NewAddresses => {
                 for listeners in &all {

@@ -260,7 +260,7 @@ impl Listener {
                 match listener.accept().await {
                     Ok((_, peer)) if subnet.is_some_and(|subnet| !subnet.admits(peer.ip())) => {}
                     Ok((client, _)) => {
-                        self.serve(client, std::mem::replace(accepted, *accepted + 1))
+                        self.serve(client, std::mem::replace(accepted, *accepted + 1));
                     }
                     Err(error) => {
                         self.owner.shared.thread.count_fd_error(&error);

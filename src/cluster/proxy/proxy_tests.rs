@@ -313,8 +313,8 @@ async fn a_delayed_response_of_the_proxy_itself_arrives() {
     let (links, reader) = tokio::sync::watch::channel(Arc::default());
     let set_link = |fault| {
         links.send_modify(|links: &mut Arc<ClientLinks>| {
-            Arc::make_mut(links).set(BrokerId(1), None, fault)
-        })
+            Arc::make_mut(links).set(BrokerId(1), None, fault);
+        });
     };
     set_link(ClientFault::BlackHole);
     let rules = vec![Rule::always(Fault::Delay {

@@ -103,11 +103,11 @@ fn count(event: VerifiableEvent, (at, instance): (Moment, u32), wire: &Wire) {
     match event {
         VerifiableEvent::ProducerSendSuccess { topic, value } => {
             wire.tracker()
-                .report(at, instance, (topic, value.as_deref()), true)
+                .report(at, instance, (topic, value.as_deref()), true);
         }
         VerifiableEvent::ProducerSendError { topic, value } => {
             wire.tracker()
-                .report(at, instance, (topic, value.as_deref()), false)
+                .report(at, instance, (topic, value.as_deref()), false);
         }
         VerifiableEvent::RecordsConsumed { partitions } => {
             let is_plausible = |one: &Consumed| {

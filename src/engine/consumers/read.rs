@@ -165,8 +165,8 @@ pub(super) async fn read(
                     match divergence {
                         Some(divergence) => {
                             reader.seek(key, from, fetched.high_watermark, |cursor| {
-                                cursor.rewind(divergence)
-                            })
+                                cursor.rewind(divergence);
+                            });
                         }
                         None => reader.process(at, key, from, &fetched),
                     }

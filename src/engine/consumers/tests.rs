@@ -37,7 +37,7 @@ fn advance(
 ) -> bool {
     positions
         .update(key, requested, end, |cursor| {
-            cursor.advance(LeaderEpoch(0), next)
+            cursor.advance(LeaderEpoch(0), next);
         })
         .is_some()
 }

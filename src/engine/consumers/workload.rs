@@ -168,7 +168,7 @@ impl Workload for Consumers<'_> {
                 let report = report.clone();
                 // Only the first failure is needed.
                 work.clients.push(Box::pin(async move {
-                    _ = report.try_send(java.run(&state).await)
+                    _ = report.try_send(java.run(&state).await);
                 }));
             }
             let work = work.start(

@@ -63,7 +63,7 @@ pub(super) async fn stale_sink_ids(
     let mut named = FxHashSet::default();
     let mut generated = 0;
     let mut take = |_, line: &[u8]| {
-        generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named))
+        generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
     };
     let ended = sink.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
     match (&ended.exit, generated) {

@@ -101,9 +101,9 @@ impl Helper {
         };
         let ready = async {
             if let Readiness::Port(port) = readiness {
-                until_listening(*port).await
+                until_listening(*port).await;
             } else {
-                has_printed.cancelled().await
+                has_printed.cancelled().await;
             }
         };
         tokio::select! {

@@ -49,7 +49,7 @@ impl SourceFlow {
         let ended = self
             .source
             .lines(self.spec.within, OUTPUT_BYTES_MAX, &mut |_, line| {
-                inputs.text.extend_from_slice(line)
+                inputs.text.extend_from_slice(line);
             })
             .await;
         if ended.exit != Ok(0) {

@@ -240,7 +240,7 @@ impl LineCollector {
             MetadataKind::CutOff => {
                 state
                     .recorder
-                    .metadata_request_done(at, MetadataOutcome::Disconnected, None)
+                    .metadata_request_done(at, MetadataOutcome::Disconnected, None);
             }
             MetadataKind::Updated => {
                 let update_version = UpdateVersion(u64::try_from(number).unwrap_or(0));

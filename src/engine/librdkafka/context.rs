@@ -337,7 +337,7 @@ impl ProducerContext for Context {
         self.events.fetch_add(1, Ordering::Relaxed);
         match delivery_result {
             Ok(message) => {
-                self.acknowledged(message.topic(), message.partition(), *delivery_opaque)
+                self.acknowledged(message.topic(), message.partition(), *delivery_opaque);
             }
             Err((error, message)) => {
                 let code = error
@@ -471,7 +471,7 @@ mod tests {
         let fixture = Fixture::new();
         // Both go to one partition, and the second is sent after the first was acknowledged.
         fixture.poll_round(&[&|| fixture.acknowledge(0, 10), &|| {
-            fixture.acknowledge(0, 30)
+            fixture.acknowledge(0, 30);
         }]);
         let second = fixture.recorder.take_second(0);
         let response = second.histogram("response_ok").unwrap().unwrap();
@@ -492,7 +492,7 @@ mod tests {
         fixture.poll_round(&[&|| fixture.statistics(3)]);
         fixture.poll_round(&[&|| fixture.acknowledge(0, 100)]);
         fixture.poll_round(&[&|| fixture.partitions_change(3, 6), &|| {
-            fixture.acknowledge(4, 50)
+            fixture.acknowledge(4, 50);
         }]);
         assert_eq!(
             fixture.context.view().partition_counts,
@@ -518,7 +518,7 @@ mod tests {
         let mut fixture = Fixture::new();
         fixture.poll_round(&[&|| fixture.statistics(3)]);
         fixture.poll_round(&[&|| fixture.statistics(6), &|| {
-            fixture.partitions_change(3, 6)
+            fixture.partitions_change(3, 6);
         }]);
         // The topic is deleted and recreated. The log shows only the deletion.
         fixture.poll_round(&[

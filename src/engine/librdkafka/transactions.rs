@@ -133,7 +133,7 @@ impl Transactions {
                     outcome,
                     duration_us: clock.now().0 - began.0,
                     ..open
-                })
+                });
             };
             enter(TransactionOutcome::Indeterminate);
             enter(end(producer, !self.spec.aborts(number), is_abandoned)?);

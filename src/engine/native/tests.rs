@@ -144,7 +144,7 @@ async fn a_throttle_time_and_an_error_are_reported_once_with_the_brokers_values(
 async fn a_silent_broker_has_waiting_requests_and_holds_the_buffer() {
     let properties = [("buffer.memory", "40000"), ("request.timeout.ms", "3000")];
     let recorded = record(&properties, |cluster| {
-        cluster.always(2, ApiKey::Produce, Some(Reaction::Silence))
+        cluster.always(2, ApiKey::Produce, Some(Reaction::Silence));
     })
     .await;
     // The first request without a response is sent between 0.55 s and 0.66 s, and is last seen at

@@ -575,10 +575,10 @@ impl ClientRecorder {
                 }
             }
             ClientEvent::LeaderChanged { partition, .. } => {
-                self.note_change(state, partition, None)
+                self.note_change(state, partition, None);
             }
             ClientEvent::RouteChanged { partition, to, .. } => {
-                self.note_change(state, partition, Some(*to))
+                self.note_change(state, partition, Some(*to));
             }
             _ => {}
         }

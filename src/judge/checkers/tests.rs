@@ -96,7 +96,7 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         (
             "storm",
             Box::new(|one| {
-                one.counts.metadata_requests = 50 * u64::from((20..22).contains(&one.second))
+                one.counts.metadata_requests = 50 * u64::from((20..22).contains(&one.second));
             }),
             None,
             &[MetadataStorm],
@@ -104,7 +104,7 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         (
             "backoffs",
             Box::new(|one| {
-                one.counts.metadata_requests = 49 * u64::from((20..22).contains(&one.second))
+                one.counts.metadata_requests = 49 * u64::from((20..22).contains(&one.second));
             }),
             None,
             &[],

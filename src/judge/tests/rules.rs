@@ -108,9 +108,9 @@ fn the_run_waits_for_a_rule_and_then_for_a_whole_recovery_phase() {
     let run = |fires_ms| {
         with_rule(&service()).run(1_000, |script, ms| {
             if ms == fires_ms {
-                script.fire(ms)
+                script.fire(ms);
             } else {
-                script.produce(ms, &[], &[], None)
+                script.produce(ms, &[], &[], None);
             }
         })
     };
@@ -191,7 +191,7 @@ fn a_producer_may_give_up_after_a_retry_or_on_a_broker_that_is_down() {
         let outcome = Script::new(Role::App).run(1_000, |script, ms| match ms {
             3_000 => script.produce(ms, &[], &[1], Some(ErrorCode::KAFKA_STORAGE_ERROR)),
             3_250 if is_retried => {
-                script.produce(ms, &[1], &[1], Some(ErrorCode::KAFKA_STORAGE_ERROR))
+                script.produce(ms, &[1], &[1], Some(ErrorCode::KAFKA_STORAGE_ERROR));
             }
             3_250 if is_down => script.lose(ms, 2),
             _ => script.produce(ms, &[], &[], None),

@@ -174,7 +174,7 @@ fn the_assignments_of_a_classic_group_lack_the_prefix_of_its_namespace() {
     };
     for (topic, expected) in [("ders", false), ("orders", true)] {
         let turn = |script: &mut Script, ms| {
-            script.describe(ms, "billing", &[(OTHER, Some(of_topic(topic, 1)))])
+            script.describe(ms, "billing", &[(OTHER, Some(of_topic(topic, 1)))]);
         };
         assert_eq!(hangs_with(&settings, turn), expected, "{topic}");
     }

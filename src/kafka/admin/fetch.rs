@@ -88,35 +88,6 @@ pub(crate) struct FetchedBatches {
 }
 
 impl Caller {
-    /// Fetches from all these partitions in one request and returns the results in the same order.
-    /// A partition that is missing from the response gets an error code. Under a quota, it waits.
-    ///
-    /// # Errors
-    /// No response, or a top-level error code.
-    #[cfg(test)]
-    pub(crate) async fn fetch(
-        &mut self,
-        from: &[FetchFrom],
-        bounds: FetchBounds,
-    ) -> Result<Vec<Fetched>, AdminError> {
-        let positions: Vec<_> = from
-            .iter()
-            .map(|from| FetchPosition {
-                name: "".into(),
-                from: *from,
-                last_epoch: None,
-            })
-            .collect();
-        let response = self
-            .send_within_quota(&request(&positions, bounds, false), version_max(&positions))
-            .await?;
-        Ok(read(response, &positions)
-            .map_err(AttemptError::into_error)?
-            .into_iter()
-            .map(|(fetched, _)| fetched)
-            .collect())
-    }
-
     /// Waits for each throttle time, and repeats a request that the quota has left without
     /// partitions.
     async fn send_within_quota(

@@ -410,7 +410,7 @@ impl ProducerCore {
         };
         match request.kind {
             RequestKind::ApiVersions { version } => {
-                self.on_api_versions(node, frame, version, request.sent_at, now)
+                self.on_api_versions(node, frame, version, request.sent_at, now);
             }
             RequestKind::Metadata {
                 request: update,
@@ -428,10 +428,10 @@ impl ProducerCore {
                 );
             }
             RequestKind::InitProducerId { version } => {
-                self.on_producer_id(node, version, request.sent_at, frame, now)
+                self.on_producer_id(node, version, request.sent_at, frame, now);
             }
             RequestKind::Produce { version, batches } => {
-                self.on_produce(node, version, batches, request.sent_at, frame, now)
+                self.on_produce(node, version, batches, request.sent_at, frame, now);
             }
         }
     }
@@ -461,7 +461,7 @@ impl ProducerCore {
             }
             Ok(DecodedApiVersions::AskAgain(lower)) => self.send_api_versions(node, lower, now),
             Ok(DecodedApiVersions::Refused(_)) | Err(_) => {
-                self.close_connection(node, DisconnectCause::Protocol, now)
+                self.close_connection(node, DisconnectCause::Protocol, now);
             }
         }
     }

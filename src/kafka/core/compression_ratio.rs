@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn the_estimate_falls_slowly_and_rises_fast() {
         let near = |value: f32, expected: f32| {
-            assert!((value - expected).abs() < 1e-4, "{value} is not {expected}")
+            assert!((value - expected).abs() < 1e-4, "{value} is not {expected}");
         };
         near(after(&[]), 1.0);
         near(after(&[0.2]), 0.995);

@@ -277,10 +277,10 @@ impl ProducerConfig {
             "reconnect.backoff.ms" => self.reconnect_backoff = millis(key, value)?,
             "reconnect.backoff.max.ms" => self.reconnect_backoff_max = millis(key, value)?,
             "socket.connection.setup.timeout.ms" => {
-                self.setup_timeout = signed_millis(key, value)?.unwrap_or_default()
+                self.setup_timeout = signed_millis(key, value)?.unwrap_or_default();
             }
             "socket.connection.setup.timeout.max.ms" => {
-                self.setup_timeout_max = signed_millis(key, value)?.unwrap_or_default()
+                self.setup_timeout_max = signed_millis(key, value)?.unwrap_or_default();
             }
             "connections.max.idle.ms" => self.idle_max = signed_millis(key, value)?,
             "compression.type" => compression.set_type(value)?,
@@ -303,16 +303,16 @@ impl ProducerConfig {
                 }
             }
             "metadata.recovery.rebootstrap.trigger.ms" => {
-                self.rebootstrap_trigger = millis(key, value)?
+                self.rebootstrap_trigger = millis(key, value)?;
             }
             "max.in.flight.requests.per.connection" => {
-                self.in_flight_max = at_least_one(key, value)?
+                self.in_flight_max = at_least_one(key, value)?;
             }
             "partitioner.adaptive.partitioning.enable" => {
-                self.adaptive_partitioning = boolean(key, value)?
+                self.adaptive_partitioning = boolean(key, value)?;
             }
             "partitioner.availability.timeout.ms" => {
-                self.availability_timeout = millis(key, value)?
+                self.availability_timeout = millis(key, value)?;
             }
             "enable.idempotence" => self.idempotence = boolean(key, value)?,
             "transactional.id" => return Err(ConfigError::NoTransactions(key.to_owned())),

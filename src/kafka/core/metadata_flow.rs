@@ -178,7 +178,7 @@ impl ProducerCore {
         );
         match outcome {
             MetadataOutcome::Malformed => {
-                self.close_connection(node, DisconnectCause::Protocol, now)
+                self.close_connection(node, DisconnectCause::Protocol, now);
             }
             MetadataOutcome::RebootstrapRequired => self.close_and_rebootstrap(now),
             _ => {}

@@ -99,14 +99,4 @@ pub(crate) struct Output {
     pub(crate) memory_granted: bool,
 }
 
-impl Output {
-    /// Whether there is no output.
-    #[cfg(test)]
-    pub(crate) fn is_empty(&self) -> bool {
-        self.actions.is_empty()
-            && self.events.is_empty()
-            && self.deliveries.is_empty()
-            && self.publications.is_empty()
-            && !self.memory_granted
-    }
-}
+impl Output {}

@@ -330,10 +330,10 @@ impl ProducerCore {
     fn complete_late(&mut self, abandoned: &Abandoned, error: Option<ErrorCode>, now: Moment) {
         match error {
             None | Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => {
-                self.accumulator.sequence_acked_late(abandoned)
+                self.accumulator.sequence_acked_late(abandoned);
             }
             Some(code) if code.invalidates_metadata() => {
-                self.request_update(UpdateReason::ProduceError(code), now)
+                self.request_update(UpdateReason::ProduceError(code), now);
             }
             Some(_) => {}
         }

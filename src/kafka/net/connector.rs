@@ -119,7 +119,7 @@ impl BrokerConnector {
             tracing::info!(
                 "{} cannot connect to {address}: {error}",
                 self.identity.client_id
-            )
+            );
         };
         let stream = connecting.await.inspect_err(log)?;
         resolver.connected(&address);

@@ -61,7 +61,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             let (output, next, is_done) = self.run_core(events);
             let has_actions = !output.actions.is_empty();
             self.shared.dispatch(output, |actions| {
-                perform(&self.connect, &mut self.links, &self.shared.clock, actions)
+                perform(&self.connect, &mut self.links, &self.shared.clock, actions);
             });
             let ended = self.shared.clock.now();
             self.shared.busy_us.fetch_add(
@@ -95,7 +95,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
                 LinkEvent::Connected(node, id) => core.on_connected(node, id, now),
                 LinkEvent::ConnectFailed(node, id, _) => core.on_connect_failed(node, id, now),
                 LinkEvent::AuthFailed(node, id, failure, _) => {
-                    core.on_refused(node, id, failure, now)
+                    core.on_refused(node, id, failure, now);
                 }
                 LinkEvent::Disconnected(node, id, _) => core.on_disconnected(node, id, now),
                 LinkEvent::Written(node, id) => core.on_written(node, id, now),

@@ -122,7 +122,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
             let login = async move {
                 let session = session
                     .renew(&mut stream, &mut reader, move |frame| {
-                        drop(sender.send(frame))
+                        drop(sender.send(frame));
                     })
                     .await;
                 Ok(Open::new(
@@ -201,7 +201,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
         // As in Java, read first, so that a failing write does not lose responses that have
         // arrived.
         poll_read(stream, reader, context, |frame| {
-            events.push(LinkEvent::Frame(node, id, frame))
+            events.push(LinkEvent::Frame(node, id, frame));
         })?;
         Poll::Ready(poll_write(
             stream,

@@ -274,7 +274,7 @@ impl Tap {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
             (Some(Fault::ErrorAfter { api, code }), None) => {
-                pending.fault = Some(Fault::Error { api, code })
+                pending.fault = Some(Fault::Error { api, code });
             }
             (_, own @ Some(_)) => {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
@@ -284,7 +284,7 @@ impl Tap {
             (_, None) => {
                 pending.response = sasl_response.or(unsupported_version(&call)
                     .transpose()
-                    .map_err(CloseReason::Violation)?)
+                    .map_err(CloseReason::Violation)?);
             }
         }
         let is_forwarded = pending.response.is_none() && !self.is_cut;

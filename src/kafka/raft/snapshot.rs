@@ -85,7 +85,7 @@ impl SnapshotReader {
         match entry {
             LogEntry::Control(ControlRecord::SnapshotFooter) => self.has_footer = true,
             LogEntry::Metadata(MetadataRecord::Other { api_key }) => {
-                *self.skipped.by_kind.entry(*api_key).or_default() += 1
+                *self.skipped.by_kind.entry(*api_key).or_default() += 1;
             }
             _ => {}
         }

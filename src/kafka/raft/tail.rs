@@ -155,7 +155,7 @@ impl TailTask {
         loop {
             match self.machine.next(self.clock.now()) {
                 TailAction::Pause(until) => {
-                    tokio::time::sleep_until(self.clock.instant_of(until)).await
+                    tokio::time::sleep_until(self.clock.instant_of(until)).await;
                 }
                 TailAction::FindLeader => self.find_leader().await,
                 TailAction::Fetch(address, params) => self.fetch(address, &params).await,
@@ -207,7 +207,7 @@ impl TailTask {
         match self.fetch_or_switch(address, params).await {
             Some(Ok(response)) => {
                 self.machine
-                    .on_fetch(self.clock.now(), response, &*self.observer)
+                    .on_fetch(self.clock.now(), response, &*self.observer);
             }
             Some(Err(why)) => self.drop_leader(&why),
             None => {}
@@ -265,7 +265,7 @@ fn on_quorum_result(
 ) {
     match response {
         Ok(quorum) => {
-            machine.on_leader_claim(now, index, quorum.leader, quorum.leader_epoch, observer)
+            machine.on_leader_claim(now, index, quorum.leader, quorum.leader_epoch, observer);
         }
         Err(error) => machine.on_not_leader(
             now,

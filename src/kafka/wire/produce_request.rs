@@ -127,9 +127,9 @@ impl ProduceWriter {
 
     fn no_transactional_id(&mut self) {
         if self.is_flexible {
-            self.buffer.put_u8(0)
+            self.buffer.put_u8(0);
         } else {
-            self.buffer.put_i16(-1)
+            self.buffer.put_i16(-1);
         }
     }
 

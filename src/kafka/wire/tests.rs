@@ -98,9 +98,9 @@ impl Generator {
     /// `plain_bytes` is its width in versions that are not flexible.
     fn length(&mut self, length: usize, plain_bytes: usize) {
         if self.is_flexible {
-            self.varint(length + 1)
+            self.varint(length + 1);
         } else {
-            self.bytes.put_uint(length as u64, plain_bytes)
+            self.bytes.put_uint(length as u64, plain_bytes);
         }
     }
 

@@ -187,14 +187,14 @@ impl Metadata {
     fn decode(&mut self, path: &ZnodePath, znode: Option<&Znode>) -> Result<(), String> {
         match path {
             ZnodePath::ClusterId => {
-                self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id)
+                self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id);
             }
             ZnodePath::Controller => {
-                self.controller =
-                    json::<ControllerJson>(znode)?.map(|(json, znode)| (json.brokerid, znode.write))
+                self.controller = json::<ControllerJson>(znode)?
+                    .map(|(json, znode)| (json.brokerid, znode.write));
             }
             ZnodePath::ControllerEpoch => {
-                self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch)
+                self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch);
             }
             ZnodePath::Broker(id) => {
                 let broker = json(znode)?.map(|(BrokerJson { rack }, znode)| {
@@ -213,7 +213,7 @@ impl Metadata {
                 self.edit(name, |topic| put(&mut topic.states, *index, state));
             }
             ZnodePath::Deletion(name) => self.edit(name, |topic| {
-                topic.deletion = znode.map(|znode| znode.write)
+                topic.deletion = znode.map(|znode| znode.write);
             }),
             ZnodePath::Config(resource) => {
                 let properties = json(znode.filter(|znode| !znode.data.is_empty()))?.map(

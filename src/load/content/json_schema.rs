@@ -185,7 +185,7 @@ impl Validator {
             .any(|file| file.text.contains("/patternProperties/"));
         for (_, schema) in &mut schemas {
             for_each_schema(schema, &mut |keywords| {
-                pattern::prepare(keywords, can_rename)
+                pattern::prepare(keywords, can_rename);
             });
         }
         let own = schemas[schemas.len() - 1].1.clone();

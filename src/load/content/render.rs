@@ -54,7 +54,7 @@ impl Placeholders<'_> {
                         out,
                         "{:.3}",
                         jiff::Timestamp::from_millisecond(self.unix_ms).unwrap_or_default()
-                    )
+                    );
                 }
                 Piece::Number {
                     low,

@@ -98,7 +98,7 @@ fn decode(format: FileFormat, stored: &mut FileRecord) -> Result<(), String> {
         FileFormat::Base64 => {
             stored.value = BASE64
                 .decode(stored.value.trim_ascii())
-                .map_err(|_| "the line is not Base64")?
+                .map_err(|_| "the line is not Base64")?;
         }
         FileFormat::Kcat => *stored = Dump::parse(&stored.value).ok_or(NOT_FROM_KCAT)?.record()?,
         FileFormat::Console => {
@@ -161,7 +161,7 @@ impl Replay {
                 FileFormat::Kcat if stated.is_none() => {
                     _ = Dump::parse(&stored.value)
                         .filter(Dump::is_from_kcat)
-                        .ok_or(NOT_FROM_KCAT)?
+                        .ok_or(NOT_FROM_KCAT)?;
                 }
                 _ => {}
             }

@@ -131,7 +131,7 @@ impl Copier {
                     .payload(record.payload().unwrap_or_default()),
             ) {
                 Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _)) => {
-                    std::thread::sleep(Duration::from_millis(1))
+                    std::thread::sleep(Duration::from_millis(1));
                 }
                 result => return result.map_err(|(error, _)| error),
             }

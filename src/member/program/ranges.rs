@@ -42,7 +42,7 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
                 (Some(us), Some((shared_us, count)))
                     if us.abs_diff(*shared_us) <= DUE_RESOLUTION_US =>
                 {
-                    *count += 1
+                    *count += 1;
                 }
                 (us, _) => due_us.extend(us.map(|us| (us, 1))),
             }

@@ -279,7 +279,7 @@ pub(super) fn access<'a, 'p: 'a>(
             fields
                 .text("name")
                 .map(|name| (name.value.to_owned(), access)),
-        )
+        );
     };
     for fields in apps {
         let AppSecurity {

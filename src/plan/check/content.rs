@@ -22,7 +22,7 @@ pub(super) fn read(
     let reject = |key: &str, message: String, hint: &str| {
         fields
             .problems
-            .push(Problem::error(fields.key_span(key), message).hint(hint))
+            .push(Problem::error(fields.key_span(key), message).hint(hint));
     };
     let template = |source: &str, span: Range<usize>| {
         // A value without escapes appears verbatim in the plan.

@@ -106,7 +106,7 @@ fn flow(
     let reject = |key, message: &str, hint: &str| {
         fields
             .problems
-            .push(Problem::error(fields.span_of(key), message).hint(hint))
+            .push(Problem::error(fields.span_of(key), message).hint(hint));
     };
     let from = topic(fields, "from");
     let to = topic(fields, "to");

@@ -126,7 +126,7 @@ fn pods(root: &Fields<'_>) -> Option<PodSelector> {
     let fields = root.table("pods")?;
     let report = |span, message: &str, hint: &str| {
         root.problems
-            .push(Problem::error(span, message.to_owned()).hint(hint.to_owned()))
+            .push(Problem::error(span, message.to_owned()).hint(hint.to_owned()));
     };
     if root.has("compose") || root.has("node") {
         report(
@@ -183,7 +183,7 @@ fn control(fields: &Fields<'_>) -> NodeControl {
     let report = |span, message: String, hint: &str| {
         fields
             .problems
-            .push(Problem::error(span, message).hint(hint.to_owned()))
+            .push(Problem::error(span, message).hint(hint.to_owned()));
     };
     let command = |key: &'static str| {
         let words: Vec<String> = fields

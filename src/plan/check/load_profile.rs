@@ -33,7 +33,7 @@ fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
     let reject = |key: &str, message: String, hint: &str| {
         record
             .problems
-            .push(Problem::error(record.key_span(key), message).hint(hint))
+            .push(Problem::error(record.key_span(key), message).hint(hint));
     };
     if ["template", "template-file", "file"]
         .iter()
@@ -78,7 +78,7 @@ fn schedule(group: &ProducerSpec, fields: &Fields<'_>) -> Vec<RatePeriod> {
     let reject = |span, message: &str, hint: &str| {
         fields
             .problems
-            .push(Problem::error(span, message.to_owned()).hint(hint))
+            .push(Problem::error(span, message.to_owned()).hint(hint));
     };
     let period = |period: &Fields<'_>| {
         let duration = period.duration("for");

@@ -299,7 +299,7 @@ fn versions<'a>(
                     .iter()
                     .chain(&*group.responders)
                     .cloned()
-                    .collect()
+                    .collect();
             }
             None => versions.push(PartitionVersion {
                 responders: Rc::clone(&group.responders),

@@ -146,15 +146,15 @@ impl TailObserver for ImageUpdater {
                     && *metadata != MetadataRecord::NoOp
                 {
                     self.0.send_modify(|state| {
-                        state.pending.push_back((record.offset, metadata.clone()))
+                        state.pending.push_back((record.offset, metadata.clone()));
                     });
                 }
             }
             TailEvent::Committed { high_watermark, .. } => {
-                self.0.send_modify(|state| state.commit(*high_watermark))
+                self.0.send_modify(|state| state.commit(*high_watermark));
             }
             TailEvent::Truncated { to_offset, .. } => {
-                self.0.send_modify(|state| state.truncate(*to_offset))
+                self.0.send_modify(|state| state.truncate(*to_offset));
             }
             TailEvent::Followed {
                 controller: Some(controller),

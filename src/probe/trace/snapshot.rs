@@ -169,9 +169,9 @@ impl PartitionTable {
                     observation.scope.topic.is_none() && compared.is_urgent(observation);
                 let rows = &mut table.rows[usize::from(!is_urgent)];
                 if rows.len() < PARTITIONS_MAX {
-                    rows.push(partition_row(&compared, observation, is_notable))
+                    rows.push(partition_row(&compared, observation, is_notable));
                 } else {
-                    table.omitted += 1
+                    table.omitted += 1;
                 }
             }
         }

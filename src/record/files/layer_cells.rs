@@ -105,7 +105,7 @@ impl<'a> Row<'a> {
         match report {
             BrokerReport::Nothing { why, .. } => self.what = format!("no answer: {why}"),
             BrokerReport::Brokers { brokers } => {
-                self.what = format!("brokers {}", joined(brokers, " "))
+                self.what = format!("brokers {}", joined(brokers, " "));
             }
             BrokerReport::Topic {
                 topic,

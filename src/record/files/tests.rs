@@ -28,11 +28,11 @@ fn sample() -> Sample {
                 reasons
                     .map(|(reason, count)| (reason.to_owned(), count))
                     .into(),
-            )
+            );
         })
         .second("a, b", 1, |second| second.histograms.clear())
         .second("foreign", 1, |second| {
-            *second = counts_only(second, Some(3))
+            *second = counts_only(second, Some(3));
         })
         .second("silent", 1, |second| *second = counts_only(second, None))
         .request("steady", 0, "age", 1_500)
@@ -144,7 +144,7 @@ struct Written {
 impl Written {
     fn of(stream: &Sample) -> Self {
         let root = tempfile::tempdir().unwrap();
-        let mut files = Files::create(&RunFolder::exactly(root.path()).unwrap()).unwrap();
+        let mut files = Files::create(&RunFolder::exactly(root.path()).unwrap(), false).unwrap();
         for event in &stream.events {
             files.write(event).unwrap();
         }

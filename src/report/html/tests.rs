@@ -162,7 +162,7 @@ fn hostile_names_stay_text() {
         .load(HOSTILE, -2, 30)
         .step(1, HOSTILE, HOSTILE, 10_000)
         .requesters(HOSTILE, 0, 2, |second| {
-            _ = second.errors.insert(HOSTILE.to_owned(), 1)
+            _ = second.errors.insert(HOSTILE.to_owned(), 1);
         })
         .at(11_000, lost(HOSTILE, HOSTILE))
         .at(

@@ -41,7 +41,7 @@ pub(super) fn watch(
         clock,
     };
     AbortOnDropHandle::new(tokio::spawn(async move {
-        watch.poll_every_second(&events).await
+        watch.poll_every_second(&events).await;
     }))
 }
 

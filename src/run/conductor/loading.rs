@@ -89,7 +89,7 @@ impl Run<'_> {
                     _ = runner
                         .with_ledger(Arc::clone(ledger))
                         .run(&plan.steps, steps_at)
-                        .await
+                        .await;
                 }
             }
         };

@@ -42,9 +42,9 @@ impl Run<'_> {
         let cancelled = async {
             // If the run was not already stopping, the first stop request cancels the collection.
             if self.stop.cause().is_some() {
-                self.stop.hurried().await
+                self.stop.hurried().await;
             } else {
-                self.stop.requested().await
+                self.stop.requested().await;
             }
         };
         let collect = async {

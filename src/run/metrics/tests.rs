@@ -220,7 +220,7 @@ async fn an_idle_client_times_out_while_others_are_served() {
         assert!(
             both.iter_mut()
                 .all(|one| rest(one).starts_with("HTTP/1.1 408 "))
-        )
+        );
     })
     .await;
 }
@@ -239,7 +239,7 @@ async fn a_client_that_does_not_read_times_out() {
     };
     // The stalled client holds the only slot until it times out.
     let after = |endpoint: &MetricsEndpoint, _stalled| {
-        assert!(get_with_retries(endpoint).contains("small") && endpoint.rejected() >= 1)
+        assert!(get_with_retries(endpoint).contains("small") && endpoint.rejected() >= 1);
     };
     across_deadline(
         ClientLimits {

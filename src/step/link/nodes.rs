@@ -59,7 +59,7 @@ impl NodeLinkState {
         };
         match act {
             LinkAct::Cut if !duration => {
-                self.cut.extend(pairs.into_iter().map(|pair| (pair, line)))
+                self.cut.extend(pairs.into_iter().map(|pair| (pair, line)));
             }
             _ => self.cut.retain(|pair, _| !pairs.contains(pair)),
         }

@@ -269,10 +269,10 @@ impl NodeStates {
             };
             match change {
                 NodeChange::TakeDown | NodeChange::Pause if known.process == ProcessState::Up => {
-                    known.process = ProcessState::Unknown
+                    known.process = ProcessState::Unknown;
                 }
                 NodeChange::Disconnect if known.link == NetworkState::Connected => {
-                    known.link = NetworkState::Unknown
+                    known.link = NetworkState::Unknown;
                 }
                 NodeChange::Limit(limit) => known.limits = known.limits.after_uncertain(limit),
                 _ => {}

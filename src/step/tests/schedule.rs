@@ -94,17 +94,17 @@ impl Driver {
                         .resolved(ids.map(|ids| ids.into_iter().map(node).collect()));
                 }
                 Instruction::Begin { step, .. } => {
-                    self.log.push(format!("{at}s begin {}", line_of(&step)))
+                    self.log.push(format!("{at}s begin {}", line_of(&step)));
                 }
                 Instruction::Unresolved { step, error } => {
-                    self.log.push(format!("{at}s {}: {error}", line_of(&step)))
+                    self.log.push(format!("{at}s {}: {error}", line_of(&step)));
                 }
                 Instruction::Fire(step, ..) => self.log.push(format!("{at}s {}", line_of(&step))),
                 Instruction::GroupAcknowledged(group) => {
-                    self.log.push(format!("{at}s acknowledged {group}"))
+                    self.log.push(format!("{at}s acknowledged {group}"));
                 }
                 Instruction::GroupFinished(group, outcome) => {
-                    self.log.push(format!("{at}s {} {group}", outcome.name()))
+                    self.log.push(format!("{at}s {} {group}", outcome.name()));
                 }
                 Instruction::Until(moment) => return Next::Until(moment),
                 Instruction::Idle => return Next::Idle,

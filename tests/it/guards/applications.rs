@@ -19,7 +19,7 @@ impl Fake {
 #[tokio::test]
 async fn under_no_command_does_an_application_reach_the_users_topic_or_group() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_applications_with_the_users_names().await
+        cluster.check_applications_with_the_users_names().await;
     })
     .await;
 }
@@ -27,7 +27,7 @@ async fn under_no_command_does_an_application_reach_the_users_topic_or_group() {
 #[tokio::test]
 async fn an_existing_topic_is_written_only_with_permission_and_never_deleted() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_applications_with_an_existing_topic().await
+        cluster.check_applications_with_an_existing_topic().await;
     })
     .await;
 }

@@ -53,7 +53,7 @@ async fn minimal_acls() {
 #[tokio::test]
 async fn another_machine_overcomes_only_the_lease_of_a_run_that_has_ended() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_lease_from_another_machine().await
+        cluster.check_lease_from_another_machine().await;
     })
     .await;
 }
@@ -61,7 +61,7 @@ async fn another_machine_overcomes_only_the_lease_of_a_run_that_has_ended() {
 #[tokio::test]
 async fn another_machine_overcomes_a_lease_that_cannot_be_deleted() {
     with_cluster(State::DeletionDisabled, async |cluster| {
-        cluster.check_lease_from_another_machine().await
+        cluster.check_lease_from_another_machine().await;
     })
     .await;
 }
@@ -69,7 +69,7 @@ async fn another_machine_overcomes_a_lease_that_cannot_be_deleted() {
 #[tokio::test]
 async fn simultaneous_claims_that_cannot_be_deleted() {
     with_cluster(State::DeletionDisabled, async |cluster| {
-        cluster.check_simultaneous_commands().await
+        cluster.check_simultaneous_commands().await;
     })
     .await;
 }

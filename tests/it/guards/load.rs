@@ -6,7 +6,7 @@ use super::{FAULT_OPTIONS, Fake, with_cluster};
 #[tokio::test]
 async fn a_stalled_terminal() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_stalled_terminal().await
+        cluster.check_stalled_terminal().await;
     })
     .await;
 }
@@ -14,7 +14,7 @@ async fn a_stalled_terminal() {
 #[tokio::test]
 async fn an_unread_pipe() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_unread_pipe().await
+        cluster.check_unread_pipe().await;
     })
     .await;
 }
@@ -22,7 +22,7 @@ async fn an_unread_pipe() {
 #[tokio::test]
 async fn the_disk_guard_needs_no_reader() {
     with_cluster(State::SmallDisk, async |cluster| {
-        cluster.check_small_disk_with_stalled_output().await
+        cluster.check_small_disk_with_stalled_output().await;
     })
     .await;
 }
@@ -30,7 +30,7 @@ async fn the_disk_guard_needs_no_reader() {
 #[tokio::test]
 async fn results_that_cannot_be_written_delay_neither_abort_if_nor_the_clean_up() {
     with_cluster(State::Healthy, async |cluster| {
-        cluster.check_stalled_results().await
+        cluster.check_stalled_results().await;
     })
     .await;
 }
@@ -93,7 +93,7 @@ async fn ctrl_z_in_a_pipeline_is_answered_on_the_terminal() {
             rustix::process::Pid::from_raw(pid.trim().parse().unwrap()).unwrap(),
             signal,
         )
-        .unwrap()
+        .unwrap();
     };
     signal(rustix::process::Signal::TSTP);
     terminal.until_printed("The run goes on").await;

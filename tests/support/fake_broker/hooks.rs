@@ -101,22 +101,22 @@ impl Reaction {
             }),
             (Self::Throttle(span), ApiKey::ApiVersions) => {
                 edit(call, handle, |response: &mut ApiVersionsResponse| {
-                    response.throttle_time_ms = millis(span)
+                    response.throttle_time_ms = millis(span);
                 })
             }
             (Self::Throttle(span), ApiKey::Produce) => {
                 edit(call, handle, |response: &mut ProduceResponse| {
-                    response.throttle_time_ms = millis(span)
+                    response.throttle_time_ms = millis(span);
                 })
             }
             (Self::Rebootstrap, ApiKey::Metadata) => {
                 edit(call, handle, |response: &mut MetadataResponse| {
-                    response.error_code = REBOOTSTRAP_REQUIRED
+                    response.error_code = REBOOTSTRAP_REQUIRED;
                 })
             }
             (Self::NoBrokers, ApiKey::Metadata) => {
                 edit(call, handle, |response: &mut MetadataResponse| {
-                    response.brokers.clear()
+                    response.brokers.clear();
                 })
             }
             (_, api) => panic!("{self:?} does not apply to {api:?}"),

@@ -664,7 +664,7 @@ impl Cluster<'_> {
                 None if (is_reached || harm.is_some())
                     && !std::mem::replace(&mut is_interrupted, true) =>
                 {
-                    started.signal("INT")
+                    started.signal("INT");
                 }
                 None => {}
             }

@@ -183,7 +183,7 @@ fn record(mut source: EventSource, seconds: std::ops::Range<i64>) -> anyhow::Res
                 results.write(&event)?;
                 match &event.event {
                     Event::Second(second) if seconds.contains(&second.second) => {
-                        totals.add(&second.counts)
+                        totals.add(&second.counts);
                     }
                     Event::ConsumerSecond(second) if seconds.contains(&second.second) => {
                         totals.ok += second.records;

@@ -40,7 +40,7 @@ pub(crate) fn read(path: &Path) -> Folder {
         folder.events += 1;
         match serde_json::from_slice::<Value>(line) {
             Ok(event) if event["fact"].is_string() && event["time_us"].is_i64() => {
-                folder.has_ended |= event["fact"] == "run_ended"
+                folder.has_ended |= event["fact"] == "run_ended";
             }
             Ok(_) => folder.problems.push(format!(
                 "line {} of facts.jsonl is not an event",

@@ -78,7 +78,7 @@ impl MetadataLog {
                         self.states.insert(key, state);
                     }
                     known if known.is_none_or(is_newer) => {
-                        self.changed(self.last_offset, written, key, state, index)
+                        self.changed(self.last_offset, written, key, state, index);
                     }
                     _ => {}
                 }

@@ -98,7 +98,7 @@ impl OutageExplainer<'_> {
 
         let mut candidates = Vec::new();
         let mut add = |rank, during: &Range<i64>, reason| {
-            candidates.extend(CandidateReason::during(rank, during, reason, outage))
+            candidates.extend(CandidateReason::during(rank, during, reason, outage));
         };
         // A process that never ran again explains only an outage that never ended.
         if let Some(ended_us) = ended_us

@@ -119,10 +119,10 @@ fn apply(world: &mut World, event: &SimEvent) {
             assert_eq!(partitions.last().unwrap().index, PartitionIndex(index));
         }),
         SimEvent::Unlist(node) => {
-            world.change(|cluster| cluster.brokers.retain(|(id, _)| id.0 != node))
+            world.change(|cluster| cluster.brokers.retain(|(id, _)| id.0 != node));
         }
         SimEvent::List => world.change(|cluster| {
-            cluster.brokers = super::lab::cluster_metadata(BROKERS, Vec::new()).brokers
+            cluster.brokers = super::lab::cluster_metadata(BROKERS, Vec::new()).brokers;
         }),
     }
     world.take_output();

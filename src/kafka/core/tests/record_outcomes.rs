@@ -185,7 +185,7 @@ impl Simulation {
             }
             SimStep::Handle(handling, node) => self.handle(handling, node),
             SimStep::Disconnect(node) => {
-                _ = self.lab.disconnect_if(|_, linked| linked == BrokerId(node))
+                _ = self.lab.disconnect_if(|_, linked| linked == BrokerId(node));
             }
             SimStep::MoveLeader(index, node) => {
                 let orders =
@@ -382,7 +382,7 @@ impl Simulation {
         for (mark, outcome) in &outcomes {
             match outcome {
                 Outcome::Ok { .. } => {
-                    prop_assert!(is_written(mark), "record {mark} is ok and not in the log")
+                    prop_assert!(is_written(mark), "record {mark} is ok and not in the log");
                 }
                 Outcome::Failed(failure) => prop_assert!(
                     !is_written(mark),

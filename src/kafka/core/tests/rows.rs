@@ -229,9 +229,9 @@ fn every_row_names_tests_that_exist() {
         for entry in fs::read_dir(folder).unwrap() {
             let path: PathBuf = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path)
+                folders.push(path);
             } else {
-                names.extend(tests_in(&fs::read_to_string(path).unwrap()))
+                names.extend(tests_in(&fs::read_to_string(path).unwrap()));
             }
         }
     }

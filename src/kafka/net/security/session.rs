@@ -69,7 +69,7 @@ impl Session {
             match step {
                 LoginStep::Send(request) => {
                     step =
-                        login.on_response(exchange(stream, &mut frames, &request, Some).await?)?
+                        login.on_response(exchange(stream, &mut frames, &request, Some).await?)?;
                 }
                 LoginStep::Done { lifetime } => {
                     let sasl = Arc::clone(sasl);

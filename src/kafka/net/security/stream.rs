@@ -9,7 +9,7 @@ use tokio_rustls::client::TlsStream;
 
 /// A stream to a broker.
 #[derive(Debug)]
-pub(crate) enum Stream<S> {
+pub enum Stream<S> {
     /// Unencrypted.
     Plain(S),
     /// Encrypted. Written data may stay buffered until it is flushed.

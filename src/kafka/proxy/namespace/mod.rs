@@ -426,7 +426,7 @@ fn encoded(span: &Span, resource_type: u8, value: &[u8]) -> Result<Vec<u8>, Stri
     match span.kind {
         FieldKind::TopicId => {}
         _ if span.is_compact => {
-            crate::varint::encode(value.len() as u64 + 1, |byte| field.push(byte))
+            crate::varint::encode(value.len() as u64 + 1, |byte| field.push(byte));
         }
         _ => field.put_i16(length),
     }

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 
+use super::replay::ReplayError;
 use super::*;
 use crate::ids::LeaderEpoch;
 use crate::kafka::raft::record::{BrokerChange, MetadataRecord, PartitionChangeRecord};

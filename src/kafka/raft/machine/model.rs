@@ -48,12 +48,12 @@ impl ModelQuorum {
                 ));
             }
             Step::Commit(index) => {
-                self.high_watermark += index.index(self.log.len() - self.high_watermark + 1)
+                self.high_watermark += index.index(self.log.len() - self.high_watermark + 1);
             }
             Step::Elect(index) => self
                 .elect(self.high_watermark + index.index(self.log.len() - self.high_watermark + 1)),
             Step::Snapshot(index) => {
-                self.start += index.index(self.high_watermark - self.start + 1)
+                self.start += index.index(self.high_watermark - self.start + 1);
             }
             _ => {}
         }
@@ -195,18 +195,18 @@ fn serve(quorum: &ModelQuorum, machine: &mut TailMachine, clock: &Clock, recorde
             );
         }
         TailAction::FindLeader => {
-            machine.on_not_leader(now, 0, "no leader yet".to_owned(), recorder)
+            machine.on_not_leader(now, 0, "no leader yet".to_owned(), recorder);
         }
         TailAction::Pause(until) => clock.advance(until.since(now)),
         TailAction::Fetch(_, params) if params.leader_epoch != quorum.epoch => {
-            machine.on_leader_lost(now, "it leads no more", recorder)
+            machine.on_leader_lost(now, "it leads no more", recorder);
         }
         TailAction::Snapshot(_, params) if params.leader_epoch != quorum.epoch => {
-            machine.on_leader_lost(now, "it leads no more", recorder)
+            machine.on_leader_lost(now, "it leads no more", recorder);
         }
         TailAction::Fetch(_, params) => machine.on_fetch(now, quorum.fetch(&params), recorder),
         TailAction::Snapshot(_, params) => {
-            machine.on_snapshot_chunk(now, &quorum.snapshot(&params), recorder)
+            machine.on_snapshot_chunk(now, &quorum.snapshot(&params), recorder);
         }
     }
     clock.advance(Duration::from_millis(1));
@@ -239,7 +239,7 @@ proptest! {
             match step {
                 Step::Fetch => serve(&quorum, &mut machine, &clock, &recorder),
                 Step::Lose => {
-                    machine.on_leader_lost(clock.now(), "the connection broke", &recorder)
+                    machine.on_leader_lost(clock.now(), "the connection broke", &recorder);
                 }
                 _ => {}
             }

@@ -128,14 +128,14 @@ impl PartitionChangeRecord {
                 0 => record.isr = field.brokers_or_null()?,
                 1 => {
                     record.leader =
-                        Some(field.broker()?).filter(|leader| leader.0 != NO_LEADER_CHANGE)
+                        Some(field.broker()?).filter(|leader| leader.0 != NO_LEADER_CHANGE);
                 }
                 2 => record.replicas = field.brokers_or_null()?,
                 3 => record.removing = field.brokers_or_null()?,
                 4 => record.adding = field.brokers_or_null()?,
                 5 => {
                     record.recovery =
-                        Some(field.i8()?).filter(|recovery| *recovery != NO_RECOVERY_CHANGE)
+                        Some(field.i8()?).filter(|recovery| *recovery != NO_RECOVERY_CHANGE);
                 }
                 6 if version >= 2 => record.elr = field.brokers_or_null()?,
                 7 if version >= 2 => record.last_known_elr = field.brokers_or_null()?,

@@ -251,7 +251,7 @@ impl<'a> DatumWriter<'a> {
             match written {
                 Ok(()) => return Ok(()),
                 Err(mismatch) if mismatch.pointer.len() > deepest.pointer.len() => {
-                    deepest = mismatch
+                    deepest = mismatch;
                 }
                 Err(_) => {}
             }
@@ -456,7 +456,7 @@ fn expected(schema: &Schema) -> Mismatch {
 
 fn put_long(out: &mut Vec<u8>, value: i64) {
     varint::encode(((value << 1) ^ (value >> 63)).cast_unsigned(), |byte| {
-        out.push(byte)
+        out.push(byte);
     });
 }
 

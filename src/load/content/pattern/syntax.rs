@@ -67,7 +67,7 @@ impl<'a> Translator<'a> {
             match next {
                 '\\' => match self.escape(false)? {
                     Item::Char(code) => {
-                        out += &char::from_u32(code).map_or_else(|| NOTHING.to_owned(), literal)
+                        out += &char::from_u32(code).map_or_else(|| NOTHING.to_owned(), literal);
                     }
                     Item::Translated(text) => out += &text,
                 },

@@ -83,7 +83,7 @@ fn check_partition(
     };
     match (view.leader, view.error) {
         (None, Some(ErrorCode::LISTENER_NOT_FOUND)) => {
-            add(Cause::ListenerNotFound, &[], &String::new)
+            add(Cause::ListenerNotFound, &[], &String::new);
         }
         (None, _) => {
             let eligible = case.observation.eligible(&compared.partition);
@@ -107,7 +107,7 @@ fn check_partition(
                             .served
                             .get(&leader)
                             .is_some_and(Result::is_ok),
-                    )
+                    );
                 }
             }
             counts.reassigned += usize::from(compared.is_reassigned(case.observation));

@@ -129,7 +129,7 @@ fn a_fenced_broker_does_not_respond_through_the_broker_that_has_its_address_now(
     );
 
     edit(&mut observation, &[1, 2, 3], 0, |p| {
-        p.replicas.push(BrokerId(4))
+        p.replicas.push(BrokerId(4));
     });
     let sentence = diagnose(&observation).sentence;
     assert!(

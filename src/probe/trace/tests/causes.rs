@@ -86,8 +86,8 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             "the active controller of a new epoch has never heard of it",
             |s| {
                 edit_quorum(s, |quorum| {
-                    quorum.voters.retain(|voter| voter.id != BrokerId(3))
-                })
+                    quorum.voters.retain(|voter| voter.id != BrokerId(3));
+                });
             },
             Cause::NotFetching,
             &[3],
@@ -97,8 +97,8 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             "it fetches, but does not keep up",
             |s| {
                 edit_quorum(s, |quorum| {
-                    quorum.voters[2].last_caught_up_ms = Some(NOW_MS - 11_000)
-                })
+                    quorum.voters[2].last_caught_up_ms = Some(NOW_MS - 11_000);
+                });
             },
             Cause::Lagging,
             &[3],
@@ -169,7 +169,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
                         cluster_id: Some("test".into()),
                         ..View::default()
                     }),
-                )
+                );
             },
             Cause::TwoClusters,
             &[],
@@ -200,7 +200,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
                 drop(
                     s.served
                         .insert(BrokerId(2), Err(failure(FailureKind::Silent))),
-                )
+                );
             },
             "whether broker 2 serves the partitions it leads",
         ),

@@ -51,8 +51,8 @@ fn a_retired_broker_is_a_remark_unless_something_may_depend_on_it() {
                 quorum.voters.push(ReplicaView {
                     last_fetch_ms: None,
                     ..replica(4)
-                })
-            })
+                });
+            });
         },
         |s| scope_to(s, "orders", None),
         |s| omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED),

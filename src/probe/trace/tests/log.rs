@@ -217,7 +217,7 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
         unlist(s, &[1, 2, 3], 3);
         s.responses.pop();
         edit_quorum(s, |quorum| {
-            quorum.voters.retain(|voter| voter.id != BrokerId(3))
+            quorum.voters.retain(|voter| voter.id != BrokerId(3));
         });
         for index in 0..3 {
             edit(s, &[1, 2], index, |p| {

@@ -232,7 +232,7 @@ fn brokers_that_disagree_are_diagnosed() {
             |s| {
                 view_of(s, 2)
                     .brokers
-                    .retain(|broker| broker.id != BrokerId(3))
+                    .retain(|broker| broker.id != BrokerId(3));
             },
             &[2],
             "Brokers disagree about cluster membership: broker 2 lists 1,2; brokers 1 and 3 list \

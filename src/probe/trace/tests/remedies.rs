@@ -13,12 +13,12 @@ type Limit = (&'static str, fn(&mut TraceRound));
 const PARTIAL_VIEWS: [Limit; 6] = [
     ("a topic filter", |s| scope_to(s, "orders", None)),
     ("a misspelt topic", |s| {
-        scope_to(s, "ordres", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+        scope_to(s, "ordres", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     }),
     ("the partition limit", |s| s.partitions_left_out = 1),
     ("the broker limit", |s| s.brokers_left_out = 1),
     ("a denied quorum", |s| {
-        no_quorum(s, &[1, 2, 3], FailureKind::Denied)
+        no_quorum(s, &[1, 2, 3], FailureKind::Denied);
     }),
     ("a silent broker", |s| time_out(s, &[2])),
 ];
@@ -39,16 +39,16 @@ fn unregistering_needs_the_metadata_log_and_a_complete_view() {
     assert!(suggested(|_| {}));
     let others: [Limit; 4] = [
         ("no metadata log", |s| {
-            s.log = Err(failure(FailureKind::NotAsked))
+            s.log = Err(failure(FailureKind::NotAsked));
         }),
         ("uncommitted records", |s| {
-            s.log.as_mut().unwrap().pending = 1
+            s.log.as_mut().unwrap().pending = 1;
         }),
         ("a replica that only the log has", |s| {
-            logged(s, |record| record.replicas.push(BrokerId(4)))
+            logged(s, |record| record.replicas.push(BrokerId(4)));
         }),
         ("denied topics", |s| {
-            omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED)
+            omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         }),
     ];
     for (name, limit) in PARTIAL_VIEWS.into_iter().chain(others) {
@@ -71,7 +71,7 @@ fn an_unclean_election_needs_the_elr_and_a_complete_view() {
     };
     assert!(suggested(|_| {}));
     let unknown_elr: Limit = ("an unknown ELR", |s| {
-        s.eligible = Err(failure(FailureKind::Denied))
+        s.eligible = Err(failure(FailureKind::Denied));
     });
     for (name, limit) in PARTIAL_VIEWS.into_iter().chain([unknown_elr]) {
         assert!(!suggested(limit), "{name}");

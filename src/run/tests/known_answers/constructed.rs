@@ -93,10 +93,10 @@ pub(super) fn every_percentile() -> Case {
             });
             let sample = sample
                 .consumer("c", 0, 1, |second| {
-                    second.put_times(&staircase(20)).unwrap()
+                    second.put_times(&staircase(20)).unwrap();
                 })
                 .requesters("r", 0, 1, |second| {
-                    second.put_times(&staircase(4), &staircase(5)).unwrap()
+                    second.put_times(&staircase(4), &staircase(5)).unwrap();
                 })
                 .generator_second(0, |second| second.put_lateness(&staircase(1)).unwrap());
             recording(sample, 1_000)
@@ -153,7 +153,7 @@ pub(super) fn requests_by_reason() -> Case {
                 });
                 let requests = BTreeMap::from([(reason.to_owned(), u64::from(count))]);
                 sample = sample.second("steady", second, |second| {
-                    second.metadata_requests = Some(requests)
+                    second.metadata_requests = Some(requests);
                 });
             }
             recording(
