@@ -1,11 +1,7 @@
 //! Measures merging a Metadata response into snapshots of 10 to 100,000 partitions, as a full
 //! update and as a partial update that adds one topic.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    reason = "criterion's macros make public items; a benchmark may panic"
-)]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 mod support;
 

@@ -1,11 +1,7 @@
 //! Measures building a record batch: appending records, writing the header and CRC, and
 //! compressing.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    reason = "criterion's macros make public items; a benchmark may panic"
-)]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 use std::hint::black_box;
 

@@ -1,11 +1,7 @@
 //! Measures the overhead of the engine's recorder: observing deliveries, per batch and per record,
 //! and collecting the metrics once a second.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    reason = "criterion's macros make public items; a benchmark may panic"
-)]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 mod support;
 

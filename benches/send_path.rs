@@ -5,11 +5,7 @@
 //! its last `send` call returns, without waiting for the acknowledgement, so the driver's remaining
 //! work is counted in the next iteration.
 
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    reason = "criterion's macros make public items; a benchmark may panic"
-)]
+#![allow(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 mod support;
 

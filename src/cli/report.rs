@@ -263,7 +263,7 @@ mod tests {
         );
         assert!(
             warnings.starts_with("warning: cannot update report.html in ")
-                && warnings.contains("cannot replace"),
+                && warnings.contains("Is a directory"),
             "{warnings}"
         );
     }

@@ -12,29 +12,29 @@ use crate::ids::BrokerId;
 pub struct ClusterConfig {
     pub kafka: String,
     /// `None` selects the version's default image.
-    pub(crate) image: Option<String>,
+    pub image: Option<String>,
     pub layout: Layout,
     /// If so, the layout is `Dedicated`, and its controllers are the ZooKeeper servers.
-    pub(crate) uses_zookeeper: bool,
+    pub uses_zookeeper: bool,
     /// Assigned to the brokers round-robin.
-    pub(crate) racks: Vec<String>,
+    pub racks: Vec<String>,
     /// Properties for every node's `server.properties`.
     pub config: BTreeMap<String, String>,
     pub memory_bytes: u64,
     pub heap_bytes: u64,
     pub network: NetworkMode,
-    pub(crate) disk: Option<SmallDisk>,
+    pub disk: Option<SmallDisk>,
     pub security: Option<SecuritySpec>,
     /// The number of brokers that steps add. They are created with the others, and have the next
     /// IDs.
-    pub(crate) joining: u16,
+    pub joining: u16,
     pub links: LinkNeeds,
     /// The releases that steps install.
-    pub(crate) upgrades: Vec<Release>,
+    pub upgrades: Vec<Release>,
     /// Whether steps change the cluster irreversibly.
-    pub(crate) is_single_use: bool,
+    pub is_single_use: bool,
     /// The brokers reach each other through a proxy, which can slow their replication.
-    pub(crate) proxies_replication: bool,
+    pub proxies_replication: bool,
 }
 
 /// Three combined nodes. The version and the memory have their defaults in the grammar.
@@ -93,7 +93,7 @@ impl ClusterConfig {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Release {
+pub struct Release {
     pub(crate) kafka: String,
     /// `None` selects the version's default image.
     pub(crate) image: Option<String>,
@@ -117,7 +117,7 @@ pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
 /// A second log directory for one broker, on a separate disk that is small enough to fill. It is in
 /// memory and is emptied when the container starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SmallDisk {
+pub struct SmallDisk {
     /// The broker that has the disk.
     pub(crate) broker: BrokerId,
     /// The disk's capacity.

@@ -53,9 +53,9 @@ pub struct Pace {
     /// The added latency.
     pub delay: Duration,
     /// The maximum deviation from `delay`, up or down. It never exceeds `delay`.
-    pub(crate) jitter: Duration,
+    pub jitter: Duration,
     /// The bandwidth that all connections share, or `None` if unlimited.
-    pub(crate) bytes_per_second: Option<NonZeroU64>,
+    pub bytes_per_second: Option<NonZeroU64>,
 }
 
 impl ClientFault {

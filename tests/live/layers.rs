@@ -138,7 +138,7 @@ fn replayed(records: &[Value]) -> (Leaderships, i64) {
                 }
             }
             "controller_committed" => {
-                high_watermark = high_watermark.max(event["high_watermark"].as_i64().unwrap())
+                high_watermark = high_watermark.max(event["high_watermark"].as_i64().unwrap());
             }
             _ => last_offset = event["end_offset"].as_i64().unwrap() - 1,
         }

@@ -5,6 +5,7 @@ use crate::analyze::Analysis;
 use crate::record::apps::{APP_ENGINE, AppAudit, AppEvent, AppKind, AppSecond, WireCounts};
 use crate::record::course::RunEvent;
 use crate::record::effects::{FlowCounts, FlowOutcome, FlowResult};
+use crate::record::run::GroupInfo;
 use crate::record::sample::{Pair, Sample};
 
 /// An application that has written during the warm-up.
@@ -134,6 +135,14 @@ fn only_a_flow_with_an_order_shows_that_no_records_were_reordered() {
             ..flow(0)
         };
         let run = started()
+            .started(|run| {
+                let built_in = GroupInfo {
+                    name: "g".to_owned(),
+                    engine: "native".to_owned(),
+                    ..run.groups[0].clone()
+                };
+                run.groups.push(built_in);
+            })
             .expect("records.out-of-order", "==", 0.0)
             .at(29_000, RunEvent::Flow(Box::new(flow)).into_event());
         let analysis = Analysis::of_sample(&run.audit_ended(29_000, |_| {}).end(30_000));

@@ -55,7 +55,7 @@ Exit codes: 0 compared, whatever the result; 1 aborted, or worse than --baseline
 error; 4 no usable run; 130 interrupted.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
-    #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "cells"])]
+    #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "variants"])]
     targets: Vec<PathBuf>,
     #[command(flatten)]
     changes: Changes,
@@ -78,7 +78,7 @@ pub(super) struct Arguments {
     #[arg(
         long,
         value_name = "DIR",
-        conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "cells"]
+        conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "variants"]
     )]
     resume: Option<PathBuf>,
     /// With --resume, also repeat unusable runs and move their results to set-aside/

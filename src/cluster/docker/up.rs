@@ -34,19 +34,19 @@ const PORT_ATTEMPTS: u32 = 5;
 /// Options for starting a cluster.
 pub struct UpOptions {
     /// The clock for timeouts and durations.
-    pub(crate) clock: Clock,
+    pub clock: Clock,
     /// Called for each startup step.
     pub progress: Arc<ProgressFn>,
     /// Whether the cluster outlives this process.
-    pub(crate) keep: bool,
+    pub keep: bool,
     /// Whether brokers log each request, with client ID and API.
     pub request_log: bool,
     /// Timeout for the cluster to become ready.
-    pub(crate) ready_within: Duration,
+    pub ready_within: Duration,
     /// Timeout for pulling an image.
     pub pull_within: Duration,
     /// Random seed of the proxy, if there is one.
-    pub(crate) seed: u64,
+    pub seed: u64,
     /// Directory for the nodes' logs if the start fails. With `None`, only the excerpt in the error
     /// remains.
     pub logs_on_failure: Option<PathBuf>,

@@ -213,7 +213,7 @@ impl Project {
             .succeed(12, &message!(MetadataRequest, topics: None))
             .await
             .topics;
-        for topic in topics.iter() {
+        for topic in &topics {
             add(&(&topic.name, topic.topic_id, topic.partitions.len()));
         }
         for (kind, resource, _) in CONFIGS {
@@ -225,7 +225,7 @@ impl Project {
             let found = self.succeed(4, &message!(
                 DescribeConfigsRequest, resources: vec![wanted.with_configuration_keys(None)]
             )).await;
-            for config in found.results[0].configs.iter() {
+            for config in &found.results[0].configs {
                 add(&(kind, resource, &config.name, &config.value));
             }
         }
@@ -310,7 +310,7 @@ impl Project {
             client_software_name: name("raw"),
             client_software_version: name("1")
         );
-        for feature in self.succeed(3, &versions).await.finalized_features.iter() {
+        for feature in &self.succeed(3, &versions).await.finalized_features {
             add(feature);
         }
         state
@@ -399,7 +399,7 @@ async fn a_hunted_program_that_sends_every_api_changes_nothing_of_the_users() {
             "cannot create the plan's topics",
         ),
     ] {
-        for mode in ["--dry-run", "--quiet"].iter() {
+        for mode in &["--dry-run", "--quiet"] {
             project.assert_ends(&format!("bench {options} {mode}"), code, expected);
         }
     }

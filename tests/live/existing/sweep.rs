@@ -353,7 +353,7 @@ pub(super) fn run(address: &str, known: &Known) {
         is_denied: false,
     };
     sweep.list();
-    for group in GROUPS.iter() {
+    for group in &GROUPS {
         sweep.group(group);
     }
     sweep.transaction(known.producer);
@@ -366,7 +366,7 @@ pub(super) fn run(address: &str, known: &Known) {
         sweep.is_denied = topic.starts_with("__");
         sweep.topic(topic, &known.batch);
     }
-    for id in known.topic_ids.iter() {
+    for id in &known.topic_ids {
         sweep.topic_id(*id, &known.batch);
     }
     sweep.cluster(known.producer);

@@ -141,7 +141,7 @@ async fn one_command_at_a_time_changes_the_brokers_and_undoes_its_fault_if_anoth
             _ = docker(&[
                 if is_running { "start" } else { "kill" },
                 &project.container(1),
-            ])
+            ]);
         })
         .await;
 }

@@ -44,7 +44,7 @@ impl ClientObserver for Counts {
             let (count, _, last) = retried
                 .entry(format!("{partition} on {node}: {code}"))
                 .or_insert((0, at, at));
-            *count = *count + 1;
+            *count += 1;
             *last = at;
         }
     }

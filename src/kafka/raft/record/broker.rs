@@ -115,9 +115,9 @@ fn feature(fields: &mut Fields<'_>) -> Result<FeatureRange, RecordError> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerChange {
     /// The broker's ID.
-    pub(crate) broker: BrokerId,
+    pub broker: BrokerId,
     /// Its registration's epoch.
-    pub(crate) broker_epoch: i64,
+    pub broker_epoch: i64,
     /// 1 fences the broker, -1 unfences it, and 0 means unchanged.
     pub fenced: i8,
     /// 1 starts a controlled shutdown, and 0 means unchanged (version 1 and later).

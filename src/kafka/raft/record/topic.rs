@@ -74,9 +74,9 @@ impl PartitionRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChangeRecord {
     /// Its index.
-    pub(crate) partition: PartitionIndex,
+    pub partition: PartitionIndex,
     /// Its topic.
-    pub(crate) topic: TopicId,
+    pub topic: TopicId,
     /// In-sync replicas.
     pub isr: Option<Vec<BrokerId>>,
     /// The new leader, or -1 for none. Setting it increases the leader epoch, even if the leader is

@@ -116,7 +116,7 @@ fn a_fix_stays_text() {
     let advice = between(&page, "<dd class=\"fix\">", "</dd>");
     assert_eq!(
         (advice.len(), advice[0].matches("&lt;img&gt;").count()),
-        (1, 6)
+        (1, 7)
     );
     assert!(!page.contains("<img"));
 }

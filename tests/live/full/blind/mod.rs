@@ -55,7 +55,7 @@ async fn causes_are_named_without_the_kind_of_the_steps() {
             .filter(|scenario| !scenario.contains_key("answer"))
             .filter(is_selected);
         in_pairs(for_advice.collect(), |scenario| {
-            record(&scenario, &run_text(&plan(&scenario, 1, TRAFFIC[0]), &[]))
+            record(&scenario, &run_text(&plan(&scenario, 1, TRAFFIC[0]), &[]));
         });
     }
     let passes = [1, 2, 1]
