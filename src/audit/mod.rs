@@ -10,7 +10,7 @@
 //! A client's final outcome for each record (acknowledged, failed or indeterminate) goes to the
 //! [`Ledger`], by producer, partition and sequence number. After the load, [`reader`] reads every
 //! partition to its end, and [`check`] compares it with the ledger. Sequence numbers are stored as
-//! [`Sequences`], so that 10^8 records fit in memory.
+//! `Sequences`, so that 10^8 records fit in memory.
 //!
 //! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format,
 //! and `analyze` explains lost records.

@@ -31,7 +31,8 @@ use super::{ClusterError, RunId, labels, remove};
 
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Creates the guests of one run.
+/// Creates a run's guests: the containers of its clients and applications, beside those of the
+/// nodes.
 #[derive(Clone, Debug)]
 pub struct GuestHost {
     daemon: Daemon,

@@ -24,8 +24,9 @@ pub struct StepKind {
     pub(crate) footprint: Footprint,
 }
 
+/// A step of the plan. `at` counts from the end of the baseline, or from the start of its round.
 #[derive(Clone, Debug)]
-pub struct Timed {
+pub struct TimedStep {
     pub(crate) at: Duration,
     pub line: usize,
     pub operation: Operation,
@@ -77,7 +78,7 @@ pub(crate) enum Work {
     },
     /// Parts in sequence, given the cluster's current brokers.
     Parts(Function<Vec<BrokerId>, Vec<Part>>),
-    Repeat(u32, Vec<Timed>),
+    Repeat(u32, Vec<TimedStep>),
 }
 
 #[derive(Clone)]
@@ -221,7 +222,7 @@ impl Call {
 }
 
 /// The steps, with each `repeat` replaced by its body.
-pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
+pub(crate) fn flatten(steps: &[TimedStep]) -> Vec<&TimedStep> {
     steps
         .iter()
         .flat_map(|step| {
@@ -235,8 +236,8 @@ pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
 }
 
 /// The number of brokers that the steps add.
-pub(crate) fn joining(steps: &[Timed]) -> u32 {
-    let of = |step: &Timed| match &step.operation.work {
+pub(crate) fn joining(steps: &[TimedStep]) -> u32 {
+    let of = |step: &TimedStep| match &step.operation.work {
         Work::Join(_) => 1,
         Work::Repeat(times, steps) => joining(steps).saturating_mul(*times),
         _ => 0,

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use super::event::{NumberedStep, Outcome, StepObserver};
 use super::guard::Guards;
 use super::inject::Injector;
-use super::operation::{Call, Timed};
+use super::operation::{Call, TimedStep};
 use super::poll::{PollResult, Poller};
 use super::schedule::{Instruction, Schedule};
 use super::target::{self, ResolvedNode};
@@ -34,7 +34,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const CONNECTIONS_PER_PROBE: u32 = 3;
 /// How long an admin change is retried until a broker accepts it.
 const CHANGE_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for observing a step's effect, unless [`StepRunner::with_observe_within`] overrides it.
+/// Timeout for observing a step's effect.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
 const REPORTS_MAX: usize = 64;
@@ -190,7 +190,7 @@ impl StepRunner {
 
     /// Runs steps, whose times count from `zero`, until all are finished. After the first failure,
     /// no more start.
-    pub(crate) async fn run(&self, steps: &[Timed], zero: Moment) -> StepResults {
+    pub(crate) async fn run(&self, steps: &[TimedStep], zero: Moment) -> StepResults {
         let brokers = self
             .context
             .injector

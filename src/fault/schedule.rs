@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
-use super::operation::{Call, Operation, Part, Timed, Work};
+use super::operation::{Call, Operation, Part, TimedStep, Work};
 use crate::clock::Moment;
 use crate::fault::event::{NumberedStep, Outcome, Scope};
 use crate::fault::target::{ResolvedNode, TargetError};
@@ -51,7 +51,7 @@ pub(crate) enum Instruction {
 enum QueueItem {
     Step(Due, Box<Pending>),
     /// One round of a `repeat`: its steps' due times count from when it is taken.
-    Round(Scope, Vec<Timed>),
+    Round(Scope, Vec<TimedStep>),
     /// All parts of a group are acknowledged.
     End(StepNumber),
 }
@@ -96,7 +96,7 @@ fn item(due: Due, scope: Scope, operation: Operation) -> QueueItem {
 
 /// Converts steps to queue items whose due times count from `origin`.
 fn items(
-    steps: &[Timed],
+    steps: &[TimedStep],
     origin: Moment,
     scope: Scope,
 ) -> impl DoubleEndedIterator<Item = QueueItem> {
@@ -136,7 +136,7 @@ impl fmt::Debug for Schedule {
 
 impl Schedule {
     pub(crate) fn new(
-        steps: &[Timed],
+        steps: &[TimedStep],
         brokers: Vec<BrokerId>,
         joiners: Vec<BrokerId>,
         zero: Moment,
@@ -209,7 +209,7 @@ impl Schedule {
         }
     }
 
-    /// Supplies the result of [`Next::Resolve`].
+    /// Supplies the result of [`Instruction::Resolve`].
     pub(crate) fn resolved(&mut self, nodes: Result<Vec<ResolvedNode>, TargetError>) {
         let Some(mut pending) = self.resolving.take() else {
             return;

@@ -227,7 +227,7 @@ impl Search {
 }
 
 fn explains(suspect: &Suspect, fault: &HuntFault) -> bool {
-    let [TrialFault { fault: known, .. }] = &suspect.best[..] else {
+    let [TrialFault { fault: known, .. }] = &suspect.fewest_faults[..] else {
         return false;
     };
     // A client that mishandles a fault does so in every phase, and an action does not depend on the

@@ -522,7 +522,11 @@ impl Search {
             let suspect = &mut self.suspects[at];
             let cleared = std::mem::replace(
                 &mut suspect.entries,
-                suspect.best.iter().map(|part| part.entry).collect(),
+                suspect
+                    .fewest_faults
+                    .iter()
+                    .map(|part| part.entry)
+                    .collect(),
             );
             for entry in cleared {
                 self.entries[entry].status = Status::Pending;

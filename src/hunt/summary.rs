@@ -106,16 +106,17 @@ impl Suspect {
 
     /// Until the repeats have confirmed a symptom, its faults are only what its trial had.
     pub(super) fn describe_unconfirmed(&self) -> String {
-        let faults = match self.best.len() {
+        let faults = match self.fewest_faults.len() {
             ..=NAMED_MAX => format!("in which {}", self.faults()),
             count => format!("with {count} faults"),
         };
         format!("{} in a trial {faults}", self.symptom.title)
     }
 
+    /// Describes the fewest faults that have shown the symptom.
     pub(super) fn faults(&self) -> String {
-        let all = || self.best.iter().map(|part| &part.fault);
-        if self.best.len() <= NAMED_MAX {
+        let all = || self.fewest_faults.iter().map(|part| &part.fault);
+        if self.fewest_faults.len() <= NAMED_MAX {
             return joined(all(), "; ");
         }
         let likeliest = all()
@@ -123,7 +124,7 @@ impl Suspect {
             .map(|fault| format!(", most likely when {fault}"));
         format!(
             "{} faults in one trial{}",
-            self.best.len(),
+            self.fewest_faults.len(),
             likeliest.unwrap_or_default()
         )
     }
@@ -322,7 +323,7 @@ impl Search {
                     .collect_tree::<BTreeSet<_>>(),
             ),
             evidence: suspect.evidence.clone(),
-            reproduction: self.trial(Purpose::Suspect(at), suspect.best.clone(), true),
+            reproduction: self.trial(Purpose::Suspect(at), suspect.fewest_faults.clone(), true),
         }
     }
 

@@ -43,12 +43,13 @@ pub(super) struct Suspect {
     pub(super) symptom: Symptom,
     pub(super) stage: SuspectStage,
     /// The fewest faults that have shown the symptom.
-    pub(super) best: Vec<TrialFault>,
+    #[serde(rename = "best")]
+    pub(super) fewest_faults: Vec<TrialFault>,
     /// The catalog entries whose result depends on it.
     pub(super) entries: Vec<usize>,
     candidates: VecDeque<Vec<TrialFault>>,
     tried: Vec<Vec<TrialFault>>,
-    /// Trials of `best`, and those that showed the symptom.
+    /// Trials of `fewest_faults`, and those that showed the symptom.
     pub(super) repeats: u32,
     pub(super) reproduced: u32,
     has_waited: bool,
@@ -84,7 +85,7 @@ impl Suspect {
             stage: SuspectStage::Isolating,
             entries: best.iter().map(|part| part.entry).collect(),
             tried: vec![best.clone()],
-            best,
+            fewest_faults: best,
             candidates: VecDeque::new(),
             repeats: 1,
             reproduced: 1,
@@ -96,14 +97,14 @@ impl Suspect {
             evidence: outcome.evidence.clone(),
             culprit: None,
         };
-        if this.best.len() > 1
+        if this.fewest_faults.len() > 1
             && matches!(
                 this.symptom.kind,
                 SymptomKind::Loss | SymptomKind::BrokenGuarantee | SymptomKind::CheckFailed
             )
         {
             // These show only at the end of a trial, so their time names no fault.
-            let mut likely = Vec::from_iter(this.best.iter().filter_map(|part| {
+            let mut likely = Vec::from_iter(this.fewest_faults.iter().filter_map(|part| {
                 Some((
                     part.fault
                         .risk_to_records(this.symptom.kind == SymptomKind::Loss)?,
@@ -113,7 +114,7 @@ impl Suspect {
             likely.order_by_key(|(rank, part)| (*rank, part.fault.0.len()));
             this.candidates
                 .extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
-        } else if this.best.len() > 1 {
+        } else if this.fewest_faults.len() > 1 {
             let stronger = TrialFault {
                 fault: culprit.part.fault.stronger(),
                 ..culprit.part.clone()
@@ -139,7 +140,7 @@ impl Suspect {
 
     /// Ends the isolation at once, because its trials would add nothing.
     pub(super) fn settle_on(&mut self, culprit: &TrialFault) {
-        self.best = vec![culprit.clone()];
+        self.fewest_faults = vec![culprit.clone()];
         self.candidates.clear();
         self.stage = if self.is_by_design() {
             SuspectStage::Excused
@@ -151,8 +152,8 @@ impl Suspect {
     /// Whether the fault of a catalog entry is known to have a part in the symptom, or is its
     /// likeliest cause. Any other has only shared a trial with it.
     pub(super) fn involves(&self, entry: usize, fault: &HuntFault) -> bool {
-        let is_minimal = self.best.len() == 1
-            || (self.best.len() <= FEW
+        let is_minimal = self.fewest_faults.len() == 1
+            || (self.fewest_faults.len() <= FEW
                 && self.has_recurred
                 && self.stage != SuspectStage::Isolating);
         let last = |fault: &HuntFault| {
@@ -162,7 +163,7 @@ impl Suspect {
                 .map(|one| (one.api.clone(), one.action, one.error.clone()))
         };
         let mut own = self
-            .best
+            .fewest_faults
             .iter()
             .filter(|part| part.entry == entry && last(&part.fault) == last(fault));
         own.any(|part| {
@@ -176,7 +177,7 @@ impl Suspect {
 
     /// Whether it refers only to a catalog of this size.
     pub(super) fn fits(&self, entries: usize) -> bool {
-        let mut parts = self.candidates.iter().flatten().chain(&self.best);
+        let mut parts = self.candidates.iter().flatten().chain(&self.fewest_faults);
         self.entries.iter().all(|entry| *entry < entries)
             && parts.all(|part| part.entry < entries && !part.fault.0.is_empty())
     }
@@ -187,7 +188,7 @@ impl Suspect {
             Some(candidate) => (candidate.clone(), false),
             // A short wait cannot tell a slow recovery from a hang.
             None => (
-                self.best.clone(),
+                self.fewest_faults.clone(),
                 self.symptom.kind.needs_full_wait() && (!self.has_waited || self.recoveries > 0),
             ),
         }
@@ -213,7 +214,7 @@ impl Suspect {
         if let Some(candidate) = self.candidates.pop_front() {
             self.tried.push(candidate);
             if symptom.is_some() {
-                self.best = outcome
+                self.fewest_faults = outcome
                     .fired
                     .iter()
                     .map(|fired| fired.part.clone())
@@ -245,7 +246,7 @@ impl Suspect {
         if symptom.is_some() {
             self.reproduced += 1;
             self.has_waited |= is_full_wait;
-            if self.best.len() > FEW
+            if self.fewest_faults.len() > FEW
                 && self
                     .smaller(0)
                     .iter()
@@ -297,16 +298,16 @@ impl Suspect {
 
     /// Makes a lone fault fire more often. Returns whether that was possible.
     fn strengthen(&mut self) -> bool {
-        let [only] = &mut self.best[..] else {
+        let [only] = &mut self.fewest_faults[..] else {
             return false;
         };
         let stronger = only.fault.stronger();
         std::mem::replace(&mut only.fault, stronger) != only.fault
     }
 
-    /// The smaller variants of `best`. A lone fault has just fired `times` times.
+    /// The smaller variants of `fewest_faults`. A lone fault has just fired `times` times.
     fn smaller(&self, times: u64) -> Vec<Vec<TrialFault>> {
-        match &self.best[..] {
+        match &self.fewest_faults[..] {
             [only] => shorter(&only.fault, times)
                 .into_iter()
                 .map(|fault| {
@@ -335,7 +336,7 @@ impl Suspect {
         }
     }
 
-    /// Adds the smaller variants of `best`, and ends the isolation if there are none.
+    /// Adds the smaller variants of `fewest_faults`, and ends the isolation if there are none.
     fn add_candidates(&mut self, times: u64) {
         self.candidates.extend(self.smaller(times));
         let mut seen = self.tried.clone();
@@ -347,7 +348,7 @@ impl Suspect {
         if self.candidates.is_empty() {
             // One firing is not enough, so it is a race. The trials that showed it ended at a
             // firing that this fault has too.
-            if self.best.iter().any(|part| part.fault.times() > 1)
+            if self.fewest_faults.iter().any(|part| part.fault.times() > 1)
                 && self.symptom.kind <= SymptomKind::Hang
             {
                 self.strengthen();
@@ -380,14 +381,15 @@ impl Suspect {
             .map(|culprit| vec![culprit]);
         is_excused(
             &self.symptom,
-            &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()),
+            &only_culprit
+                .unwrap_or_else(|| self.fewest_faults.iter().map(|part| &part.fault).collect()),
         ) || (self.only_scales()
             && self.symptom.kind == SymptomKind::Crash
             && self.symptom.nature != Nature::RuntimeError)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
-        self.best.iter().flat_map(|part| &part.fault.0)
+        self.fewest_faults.iter().flat_map(|part| &part.fault.0)
     }
 
     /// The same symptom after a fault on the same API, or after the same event. A connection that
@@ -407,7 +409,8 @@ impl Suspect {
             Injection::Steps { steps } => Some(steps.label().to_owned()),
             Injection::Broker { .. } => None,
         };
-        let failing = |suspect: &Self| Some(suspect.best.last()?.fault.outage()?.api.clone());
+        let failing =
+            |suspect: &Self| Some(suspect.fewest_faults.last()?.fault.outage()?.api.clone());
         let has_same_outage = failing(self).is_some() && failing(self) == failing(other);
         let is_alike = (&self.symptom.title, self.symptom.nature)
             == (&other.symptom.title, other.symptom.nature);

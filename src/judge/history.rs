@@ -110,19 +110,23 @@ impl Rejudged {
         Ok(None)
     }
 
-    /// If the tracker derived this stored event during the run, returns those that take its place.
+    /// The events that take the place of a stored one, which must be passed in the stored order.
+    /// `None` keeps it, because the tracker did not derive it. An empty list drops it. A `History`
+    /// event marks how many inputs the tracker had read, and is replaced by the new events up to
+    /// there.
     pub(crate) fn replace(&mut self, stored: &Event) -> Option<Vec<TimedEvent>> {
         use Event::*;
         let group = match stored {
-            App(of) if of.app == self.app => match of.event {
+            App(envelope) if envelope.app == self.app => match envelope.event {
                 AppEvent::History { inputs } => {
                     let count = self.events.partition_point(|(input, _)| *input <= inputs);
                     return Some(self.events.drain(..count).map(|(_, event)| event).collect());
                 }
+                // The audit reads the logs, and does not come from the history.
                 AppEvent::Audit(_) => return None,
-                _ => &of.app,
+                _ => &envelope.app,
             },
-            ConsumerGroup(of) => &of.group,
+            ConsumerGroup(envelope) => &envelope.group,
             Run(_) => match RunEvent::of(stored)? {
                 RunEvent::Evidence(evidence)
                     if matches!(

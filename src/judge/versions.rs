@@ -17,7 +17,7 @@ use crate::record::apps::{AppEvent, ConnectionProblem};
 const KAFKA_4_PRODUCE: i16 = 12;
 const KAFKA_4_PRODUCE_LOWEST: i16 = 3;
 
-/// See [`Input::Versions`](super::Input::Versions).
+/// For each broker, the API keys that it advertises, each with its lowest and highest version.
 #[derive(Debug, Default)]
 pub(super) struct Versions(pub(super) BTreeMap<BrokerId, Vec<(i16, i16, i16)>>);
 
@@ -29,14 +29,15 @@ impl Versions {
         node: BrokerId,
         &Call { api, version, .. }: &Call,
     ) -> Option<ConnectionProblem> {
-        let &(_, advertised, highest) = self.0.get(&node)?.iter().find(|(key, ..)| *key == api)?;
+        let &(_, advertised_lowest, highest) =
+            self.0.get(&node)?.iter().find(|(key, ..)| *key == api)?;
         let lowest = match ApiKey::try_from(api) {
-            // It has a response in any version.
+            // A broker responds to ApiVersions in any version, instead of closing the connection.
             Ok(ApiKey::ApiVersions) => return None,
             Ok(ApiKey::Produce) if highest >= KAFKA_4_PRODUCE => {
-                advertised.max(KAFKA_4_PRODUCE_LOWEST)
+                advertised_lowest.max(KAFKA_4_PRODUCE_LOWEST)
             }
-            _ => advertised,
+            _ => advertised_lowest,
         };
         (!(lowest..=highest).contains(&version)).then_some(ConnectionProblem::UnsupportedVersion {
             api,

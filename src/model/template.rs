@@ -156,19 +156,18 @@ fn placeholder(text: &str) -> Result<Piece, (String, &'static str)> {
 
 /// The bound with more decimal places decides how many the values have.
 fn range(text: &str) -> Option<Piece> {
-    let (low, high) = text.split_once("..")?;
-    let [low, high] =
-        [low, high].map(|bound| bound.trim().split_once('.').unwrap_or((bound.trim(), "")));
-    let decimals =
-        Some(low.1.len().max(high.1.len())).filter(|decimals| *decimals <= DECIMALS_MAX)?;
-    let scaled = |(whole, fraction): (&str, &str)| {
-        format!("{whole}{fraction:0<decimals$}")
-            .parse()
-            .ok()
-            .filter(|_| !whole.is_empty())
-    };
-    let low = scaled(low)?;
-    let high = scaled(high)?;
+    let (low_text, high_text) = text.split_once("..")?;
+    let [(low_whole, low_fraction), (high_whole, high_fraction)] = [low_text, high_text]
+        .map(|bound| bound.trim().split_once('.').unwrap_or((bound.trim(), "")));
+    let decimals = low_fraction.len().max(high_fraction.len());
+    if decimals > DECIMALS_MAX || low_whole.is_empty() || high_whole.is_empty() {
+        return None;
+    }
+    // With two decimals, `0.5` becomes the integer 50.
+    let scaled =
+        |whole: &str, fraction: &str| format!("{whole}{fraction:0<decimals$}").parse().ok();
+    let low = scaled(low_whole, low_fraction)?;
+    let high = scaled(high_whole, high_fraction)?;
     (low <= high).then_some(Piece::Number {
         low,
         high,

@@ -428,7 +428,7 @@ mod tests {
             let plan = crate::plan::read("p.toml", &text)
                 .unwrap_or_else(|problems| panic!("{problems}"))
                 .plan;
-            let group = &Forecast::of_scenario(&plan).groups[0];
+            let group = &Forecast::new(&plan).groups[0];
             assert!(
                 (group.records_per_second.unwrap() - rate).abs() < 1e-3,
                 "{text}"

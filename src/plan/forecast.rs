@@ -70,7 +70,7 @@ pub(crate) struct RequesterForecast {
 }
 
 impl Forecast {
-    pub(crate) fn of_scenario(plan: &Scenario) -> Self {
+    pub(crate) fn new(plan: &Scenario) -> Self {
         Self::until(plan, plan.timeline().end_at.expected)
     }
 
@@ -251,7 +251,7 @@ mod tests {
     fn forecast(more: &str) -> Forecast {
         let topic = "[[topic]]\nname = \"orders\"\ncount = 2\npartitions = 1\nreplication = 1\n";
         let text = format!("name = \"x\"\n{topic}{more}");
-        Forecast::of_scenario(
+        Forecast::new(
             &plan::read("x.toml", &text)
                 .unwrap_or_else(|problems| panic!("{problems}"))
                 .plan,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::ids::TopicName;
 use crate::model::{
     AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec,
@@ -39,7 +39,7 @@ pub struct Scenario {
     pub(crate) access: BTreeMap<String, ClientAccess>,
     pub phases: Phases,
     /// In order of `at`.
-    pub steps: Vec<Timed>,
+    pub steps: Vec<TimedStep>,
     pub expectations: Vec<Expectation>,
     /// Conditions that abort the run when they hold.
     pub(crate) abort_if: Vec<Expectation>,

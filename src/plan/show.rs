@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::timeline::Times;
 use super::{Scenario, show_groups, show_load};
 use crate::clock::millis;
-use crate::fault::operation::{Timed, Work};
+use crate::fault::operation::{TimedStep, Work};
 use crate::ids::TopicName;
 use crate::model::cluster::stored::shown_properties;
 use crate::model::secret::mask_properties;
@@ -403,7 +403,7 @@ pub(crate) fn time_text(at: Estimate) -> String {
 }
 
 /// Steps inside `repeat`, with their times within a round.
-fn rounds(step: &Timed, depth: usize) -> Vec<String> {
+fn rounds(step: &TimedStep, depth: usize) -> Vec<String> {
     let Work::Repeat(_, steps) = &step.operation.work else {
         return Vec::new();
     };
@@ -549,7 +549,7 @@ fn group_json(group: &ProducerSpec, value_bytes: Option<usize>) -> Value {
 }
 
 /// Inside `repeat`, a step's time is relative to the start of the round.
-fn step_json(step: &Timed, at: Option<Estimate>) -> Value {
+fn step_json(step: &TimedStep, at: Option<Estimate>) -> Value {
     let mut value = json!(
         { "action": step.operation.kind.name, "what": step.operation.summary, "line": step.line }
     );

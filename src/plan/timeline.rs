@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::Scenario;
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::model::Phases;
 use crate::step::sequence::{StepTimes, lay_out};
 
@@ -15,7 +15,7 @@ pub struct Times<'p> {
     pub(crate) steady_at: Duration,
     /// The end of the baseline.
     pub(crate) steps_at: Duration,
-    pub(crate) steps: Vec<(Estimate, &'p Timed)>,
+    pub(crate) steps: Vec<(Estimate, &'p TimedStep)>,
     /// When the last step has been confirmed.
     pub(crate) recovery_at: Estimate,
     pub end_at: Estimate,
@@ -62,8 +62,8 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn step(at: u64, operation: Operation) -> Timed {
-        Timed {
+    fn step(at: u64, operation: Operation) -> TimedStep {
+        TimedStep {
             at: seconds(at),
             operation,
             line: 1,

@@ -72,12 +72,12 @@ struct Histories {
 impl Histories {
     /// See [`Rejudged::replace`].
     fn replace(&mut self, folder: &Path, stored: &Event) -> Option<Vec<TimedEvent>> {
-        if let Event::App(of) = stored
-            && matches!(of.event, AppEvent::History { .. })
-            && !self.all.contains_key(&of.app)
+        if let Event::App(envelope) = stored
+            && matches!(envelope.event, AppEvent::History { .. })
+            && !self.all.contains_key(&envelope.app)
         {
-            let read = self.read(folder, &of.app);
-            self.all.insert(of.app.clone(), read);
+            let read = self.read(folder, &envelope.app);
+            self.all.insert(envelope.app.clone(), read);
         }
         self.all
             .values_mut()

@@ -16,7 +16,7 @@ use crate::cluster::existing::{
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
-use crate::fault::operation::{Operation, Timed, Work, flatten};
+use crate::fault::operation::{Operation, TimedStep, Work, flatten};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::{
     EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target,
@@ -156,9 +156,9 @@ fn uses(plan: &Scenario) -> Vec<ApiUse> {
 }
 
 fn step_access(
-    Timed {
+    TimedStep {
         line, operation, ..
-    }: &Timed,
+    }: &TimedStep,
 ) -> StepAccess {
     let topic = if let Subject::Topic { name, .. } = &operation.subject {
         Some(name.clone())

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::fault::operation::{Operation, Timed, Work, flatten};
+use crate::fault::operation::{Operation, TimedStep, Work, flatten};
 use crate::ids::BrokerId;
 use crate::model::Target;
 
 /// Each such node, with the nodes that are down by then.
 pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
 
-pub(super) fn of(steps: &[Timed], brokers: &[BrokerId]) -> Overlaps {
+pub(super) fn of(steps: &[TimedStep], brokers: &[BrokerId]) -> Overlaps {
     let mut walk = Walk {
         brokers,
         down: BTreeSet::new(),

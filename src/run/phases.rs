@@ -46,7 +46,7 @@ pub(super) struct PhaseMachine {
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
-    /// If set, recovery ends only after [`Phases::release`]. The decision is due shortly before the
+    /// If set, recovery ends only after `release`. The decision is due shortly before the
     /// planned end, but not before this moment.
     held_until: Option<Moment>,
 }

@@ -18,7 +18,7 @@ use crate::cluster::existing::Survey;
 use crate::cluster::{ClusterError, Node, RunId};
 use crate::digits::listed;
 use crate::fault::operation;
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{
     Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement,
@@ -340,8 +340,8 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     .await
 }
 
-fn created_by(steps: &[Timed]) -> Vec<TopicName> {
-    let created = |step: &Timed| match &step.operation.subject {
+fn created_by(steps: &[TimedStep]) -> Vec<TopicName> {
+    let created = |step: &TimedStep| match &step.operation.subject {
         Subject::Topic {
             name,
             change: TopicChange::Create,
@@ -480,7 +480,7 @@ mod tests {
 
     use super::*;
     use crate::clock::Clock;
-    use crate::fault::operation::Timed;
+    use crate::fault::operation::TimedStep;
     use crate::kafka::admin::fake::one_broker;
     use crate::kafka::admin::{PartitionView, TopicView};
     use crate::model::Replication;
@@ -558,12 +558,12 @@ mod tests {
 
     #[test]
     fn topics_of_repeated_steps_are_found() {
-        let create = Timed {
+        let create = TimedStep {
             at: Duration::ZERO,
             operation: create_topic::operation(&spec(1)),
             line: 1,
         };
-        let repeat = Timed {
+        let repeat = TimedStep {
             at: Duration::ZERO,
             operation: repeat::operation(2, vec![create]),
             line: 1,

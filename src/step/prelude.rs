@@ -13,7 +13,7 @@ pub(super) use super::text;
 pub(super) use crate::cluster::runtime::Capability;
 pub(super) use crate::cluster::{Node, NodeState};
 pub(super) use crate::fault::footprint::{Change, Footprint, TOPIC_IDS};
-pub(super) use crate::fault::operation::{Call, Operation, Part, StepKind, Timed, Work};
+pub(super) use crate::fault::operation::{Call, Operation, Part, StepKind, TimedStep, Work};
 pub(super) use crate::fault::{
     Attempt, Confirmed, Injector, Outcome, PollResult, Poller, Undo, UndoKey,
 };

@@ -78,7 +78,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(times?, steps))
 }
 
-pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
+pub(crate) fn operation(times: u32, steps: Vec<TimedStep>) -> Operation {
     let operation = Operation::new(
         KIND.kind(),
         format!("{} steps {times} times", steps.len()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::scene::Scene;
 use crate::cluster::runtime::Capability;
-use crate::fault::operation::{Operation, Timed};
+use crate::fault::operation::{Operation, TimedStep};
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
@@ -13,7 +13,7 @@ use crate::model::{Estimate, StepDuration, Usage};
 use crate::ordering::Order;
 use crate::step::KINDS;
 
-pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
+pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TimedStep> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {
         // A step with an invalid time keeps its position in the file, to avoid follow-on errors
@@ -24,7 +24,7 @@ pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
     timed.order_by_key(|(at, _)| *at);
     scene.depth += 1;
     let read = |(at, step)| {
-        Some(Timed {
+        Some(TimedStep {
             at,
             operation: operation(step, scene)?,
             line: scene.line(&step.span),
@@ -93,7 +93,7 @@ pub(crate) struct StepTimes {
 }
 
 /// Schedules steps from `origin`. A step never starts before the previous one is acknowledged.
-pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> StepTimes {
+pub(crate) fn lay_out(steps: &[TimedStep], origin: Estimate, brokers: usize) -> StepTimes {
     let mut length = StepDuration::both(origin);
     let mut fired = Vec::with_capacity(steps.len());
     for step in steps {

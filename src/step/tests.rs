@@ -13,7 +13,7 @@ use super::{
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
 use crate::fault::fake::FakeCluster;
-use crate::fault::operation::{Operation, Timed};
+use crate::fault::operation::{Operation, TimedStep};
 use crate::fault::{
     Guards, NumberedStep, Outcome, ResolvedNode, StepObserver, StepResults, StepRunner, UndoKey,
 };
@@ -108,7 +108,7 @@ async fn run_observing(
 ) -> Run {
     let steps: Vec<_> = operations
         .into_iter()
-        .map(|operation| Timed {
+        .map(|operation| TimedStep {
             at: Duration::ZERO,
             operation,
             line: 1,
@@ -641,7 +641,7 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
     let observer = Arc::new(Log::default());
     let shared: Arc<dyn Cluster> = Arc::<FakeCluster>::clone(&cluster);
     let runner = StepRunner::new(shared, clock.clone(), 7, Arc::clone(&guards), observer);
-    let step = |operation| Timed {
+    let step = |operation| TimedStep {
         at: Duration::ZERO,
         operation,
         line: 1,

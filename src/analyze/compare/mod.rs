@@ -1,6 +1,6 @@
 //! Tests whether runs with different settings differ significantly.
 //!
-//! Pure: takes runs as values ([`model`]) and returns [`findings`]. The caller starts or loads the
+//! Pure: takes runs as values ([`runs`]) and returns [`results`]. The caller starts or loads the
 //! runs, and `report` renders the results.
 //!
 //! The method (see also docs/reference/compare.md):

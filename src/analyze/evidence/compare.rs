@@ -1,5 +1,5 @@
-//! Compares a period with the healthy time before it. No rule here depends on what an observation
-//! means.
+//! Compares a period with the healthy time before it. A series is compared in the same way whatever
+//! it measures. Only the times of a change depend on its kind.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -342,8 +342,9 @@ impl Comparison<'_> {
         }
     }
 
-    /// The samples around the period that have a weight, unless healthy time has a similar weight
-    /// per second.
+    /// The change of a series around the period, unless the `healthy` seconds have a similar rate.
+    /// `weight` says how much a sample counts, such as 1 for a slow second or the number of its
+    /// errors, and 0 for a normal one.
     fn unusual(
         &self,
         kind: ChangeKind,
@@ -359,13 +360,17 @@ impl Comparison<'_> {
                 .filter(|sample| weight(sample) > 0),
         );
         let within = samples.first()?.second..samples.last()?.second + 1;
-        let before: u64 = healthy
+        let healthy_weight: u64 = healthy
             .iter()
             .filter_map(|second| series.at(*second))
             .map(weight)
             .sum();
-        let during: u64 = samples.iter().map(|sample| weight(sample)).sum();
-        let length = seconds_of(&self.during_us).count().max(1) as u64;
+        let period_weight: u64 = samples.iter().map(|sample| weight(sample)).sum();
+        let period_seconds = seconds_of(&self.during_us).count().max(1) as u64;
+        // period_weight / period_seconds <= FACTOR * healthy_weight / healthy.len(), in integers.
+        let is_usual = healthy_weight > 0
+            && period_weight.saturating_mul(healthy.len() as u64)
+                <= healthy_weight.saturating_mul(FACTOR * period_seconds);
         // While no record arrives, no second has a latency. A long stall then has few samples, and
         // only their size shows it.
         let longest_before_us = healthy
@@ -378,15 +383,16 @@ impl Comparison<'_> {
             && samples
                 .iter()
                 .any(|sample| sample.max_us / FACTOR > longest_before_us);
-        if before > 0
-            && !is_far_later
-            && during.saturating_mul(healthy.len() as u64) <= before.saturating_mul(FACTOR * length)
-        {
+        if is_usual && !is_far_later {
             return None;
         }
         let seconds = self.extended(
             within,
-            if before == 0 { BREAK_SECONDS } else { 1 },
+            if healthy_weight == 0 {
+                BREAK_SECONDS
+            } else {
+                1
+            },
             &|second| series.at(second).is_some_and(|sample| weight(sample) > 0),
         );
         let samples = Vec::from_iter(
@@ -397,7 +403,6 @@ impl Comparison<'_> {
                 .filter(|sample| weight(sample) > 0),
         );
         let first = samples.first()?;
-        let last = samples.last()?;
         let texts = if key.what.is_membership() {
             samples
                 .iter()
@@ -409,39 +414,40 @@ impl Comparison<'_> {
         } else {
             vec![series.text_at(first.second).to_owned()]
         };
-        // A wait began before the second that reports it, and a throttle lasts beyond it.
-        let duration_us = |wanted: ChangeKind, sample: &Sample| {
-            if kind == wanted {
-                sample.max_us.min(i32::MAX as u64).cast_signed()
-            } else {
-                0
+        let time_us = self.time_of_change(kind, &samples)?;
+        if time_us.start > self.during_us.end {
+            return None;
+        }
+        Some(Difference {
+            texts,
+            ..Difference::from_samples(kind, key, time_us, &samples)
+        })
+    }
+
+    /// When the change that these samples show began and ended, within the load.
+    fn time_of_change(&self, kind: ChangeKind, samples: &[Sample]) -> Option<Range<i64>> {
+        let first = samples.first()?;
+        let last = samples.last()?;
+        // Stored samples can have any value, which must not overflow a time.
+        let longest_us = |sample: &Sample| sample.max_us.min(i32::MAX as u64).cast_signed();
+        let began_us = |sample: &Sample| match kind {
+            // A wait ended in the second that reports it, so a long one began earlier.
+            ChangeKind::Slowed | ChangeKind::Late => {
+                sample.second * SECOND_US - (longest_us(sample) - SECOND_US).max(0)
             }
-        };
-        let began_us = |sample: &Sample| {
-            sample.second * SECOND_US
-                - (duration_us(ChangeKind::Slowed, sample) + duration_us(ChangeKind::Late, sample)
-                    - SECOND_US)
-                    .max(0)
+            _ => sample.second * SECOND_US,
         };
         let from_us = samples.iter().map(began_us).min()?.max(self.load_us.start);
-        let is_moment = first.second == last.second
-            && from_us == first.second * SECOND_US
-            && kind != ChangeKind::Throttled;
-        let until_us = if is_moment {
+        let until_us = if kind == ChangeKind::Throttled {
+            // A throttle lasts beyond the second that reports it.
+            (last.second + 1) * SECOND_US + longest_us(last)
+        } else if first.second == last.second && from_us == first.second * SECOND_US {
+            // A single sample is reported as a moment.
             from_us
         } else {
-            (last.second + 1) * SECOND_US + duration_us(ChangeKind::Throttled, last)
+            (last.second + 1) * SECOND_US
         };
-        let found = Difference {
-            texts,
-            ..Difference::from_samples(
-                kind,
-                key,
-                from_us..until_us.min(self.load_us.end).max(from_us),
-                &samples,
-            )
-        };
-        (from_us <= self.during_us.end).then_some(found)
+        Some(from_us..until_us.min(self.load_us.end).max(from_us))
     }
 
     /// Adds the seconds in which a condition also holds, as long as they are at most `step` apart:

@@ -6,6 +6,8 @@ use crate::analyze::findings::Findings;
 use crate::analyze::load_test::model::{LoadTest, is_hot_partition};
 use crate::digits::{grouped, moment_ms, span_us};
 
+/// Adds the clients that cannot keep up. `problems` must already have the hangs and the failed
+/// records.
 pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     // A hang or failed records imply a lower rate.
     let has_failure = problems
@@ -18,6 +20,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
             continue;
         };
         let mut problem = Problem::of_client(Kind::Lag, &group.name, effect);
+        // The busiest partition is the first, and `owners` has an entry for each partition.
         if let Some(percent) = findings
             .load_test
             .as_ref()

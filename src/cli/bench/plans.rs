@@ -302,7 +302,7 @@ mod tests {
                 .parsed(&variation, Some("run1-"))
                 .unwrap()
                 .plan;
-            let group = &Forecast::of_scenario(&plan).groups[0];
+            let group = &Forecast::new(&plan).groups[0];
             assert_eq!(
                 (group.records_per_second, group.clients),
                 (Some(rate as f64), 3)

@@ -12,12 +12,12 @@ use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, describe_time};
 const MAIN_METRICS: f64 = 15.0;
 
 /// Returns the text with a trailing newline. `states` describes the existing runs and is empty for
-/// a new comparison. With `rerun`, unusable runs are repeated.
+/// a new comparison. With `again`, unusable runs are repeated.
 pub(super) fn text(
     manifest: &Manifest,
     variants: &[Variant],
     states: &[State],
-    rerun: bool,
+    again: bool,
 ) -> String {
     let loads: Vec<Duration> = variants
         .iter()
@@ -26,7 +26,7 @@ pub(super) fn text(
     let is_remaining = |run: &RunEntry| {
         states
             .get(run.number as usize - 1)
-            .is_none_or(|state| state.is_missing(rerun))
+            .is_none_or(|state| state.is_missing(again))
     };
     let remaining: Vec<Duration> = manifest
         .runs
@@ -55,7 +55,7 @@ pub(super) fn text(
             counted(variants.len(), "variant"),
             manifest.repeats,
             manifest.runs.len(),
-            progress(states, remaining.len(), rerun),
+            progress(states, remaining.len(), again),
             describe_time(time)
         ),
         if manifest.one_cluster {
@@ -135,8 +135,9 @@ pub(super) fn warnings(variants: &[Variant]) -> Vec<String> {
     )
 }
 
-/// Progress such as `; 4 finished, 2 remaining`. Empty if no run has started.
-fn progress(states: &[State], remaining: usize, rerun: bool) -> String {
+/// Progress such as `; 4 finished, 2 remaining`. `states` has every scheduled run, or none for a
+/// new comparison. Empty if no run has started.
+fn progress(states: &[State], remaining: usize, again: bool) -> String {
     let count =
         |predicate: fn(&State) -> bool| states.iter().filter(|state| predicate(state)).count();
     if count(|state| *state == State::Missing) == states.len() {
@@ -146,13 +147,13 @@ fn progress(states: &[State], remaining: usize, rerun: bool) -> String {
         "; {} finished, {remaining} remaining",
         states.len() - remaining
     );
-    let broken = count(|state| *state == State::Broken);
+    let interrupted = count(|state| *state == State::Broken);
     let unusable = count(|state| matches!(state, State::Unusable(_)));
-    if broken > 0 {
-        text.push_str(&format!(" ({broken} interrupted)"));
+    if interrupted > 0 {
+        text.push_str(&format!(" ({interrupted} interrupted)"));
     }
     if unusable > 0 {
-        let what = if rerun {
+        let what = if again {
             "(will be repeated)"
         } else {
             "(repeat with --again)"
@@ -190,14 +191,14 @@ mod tests {
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = \
                         1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
-    fn text_with(changes: &[vary::Change], states: &[State], rerun: bool) -> String {
+    fn text_with(changes: &[vary::Change], states: &[State], again: bool) -> String {
         let plan = plan::read("p.toml", PLAN).unwrap().plan;
         let variants = vary::variants("p.toml", PLAN, changes).unwrap();
         text(
             &Manifest::of(&plan, changes, 2, Some(3), &variants),
             &variants,
             states,
-            rerun,
+            again,
         )
     }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::dry_fleet::Preview;
 use crate::cluster::ports_needed;
 use crate::digits::{bytes, grouped};
-use crate::fault::operation::{Timed, Work};
+use crate::fault::operation::{TimedStep, Work};
 use crate::model::describe::join;
 use crate::model::{EngineKind, Estimate, NetworkMode, units};
 use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
@@ -107,7 +107,7 @@ pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
 }
 
 fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
-    let forecast = Forecast::of_scenario(plan);
+    let forecast = Forecast::new(plan);
     let mut lines = vec![style.heading(&format!(
         "{}: dry run; nothing is started or written",
         plan.name
@@ -273,7 +273,7 @@ fn timeline_table(plan: &Scenario) -> Table {
 }
 
 /// Steps inside `repeat`, with their times within a round.
-fn rounds(table: &mut Table, step: &Timed, depth: usize) {
+fn rounds(table: &mut Table, step: &TimedStep, depth: usize) {
     let Work::Repeat(_, steps) = &step.operation.work else {
         return;
     };
@@ -357,7 +357,7 @@ fn requesters(forecast: &Forecast) -> Table {
 
 /// The output of `chaos plan show --json`, plus the estimates.
 fn value(plan: &Scenario, warnings: &[String]) -> Value {
-    let forecast = Forecast::of_scenario(plan);
+    let forecast = Forecast::new(plan);
     let mut value = show::to_json(plan);
     value["warnings"] = warnings.into();
     value["needs"] = json!({

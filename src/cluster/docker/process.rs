@@ -8,13 +8,14 @@ use procfs_core::net::InterfaceDeviceStatus;
 use crate::cluster::NodeUsage;
 use crate::cluster::process_usage::ProcessUsage;
 
-/// `pid` is the container's first process, on the engine's host. `None` if that is not a local
-/// process of the container.
-pub(super) fn usage(pid: i64, container: &str, has_own_network: bool) -> Option<NodeUsage> {
+/// `pid` is the container's first process, on the Docker host. `None` if that is not a local
+/// process of the container. Without a network namespace of its own, its traffic cannot be told
+/// from the host's.
+pub(super) fn usage(pid: i64, container_id: &str, has_own_network: bool) -> Option<NodeUsage> {
     let folder = format!("/proc/{pid}");
     let read = |name: &str| std::fs::read_to_string(format!("{folder}/{name}")).ok();
     let groups = read("cgroup")?;
-    if container.is_empty() || !groups.contains(container) {
+    if container_id.is_empty() || !groups.contains(container_id) {
         return None;
     }
     let traffic = if has_own_network {

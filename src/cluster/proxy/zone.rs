@@ -95,8 +95,9 @@ impl Zone {
         }
     }
 
-    /// `None`: the query is for another server. A broker's name with a search domain behind it does
-    /// not exist.
+    /// The response to a DNS query, and the event to record if it asks for a broker's address.
+    /// `None` if the query is malformed or for another server. A broker's name with a search
+    /// domain, such as `broker-1.DOMAIN.corp.example`, does not exist.
     pub(super) fn respond(&self, query: &[u8]) -> Option<Response> {
         let query = Packet::parse(query).ok()?;
         let question = query.questions.first()?.clone();

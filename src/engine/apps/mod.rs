@@ -116,7 +116,8 @@ async fn first_refusal(apps: &[Arc<App>]) -> EngineError {
         .0
 }
 
-/// Starts the application's name server, and makes its processes or containers use it.
+/// The application's name server. That of its Compose project is reused. A new one is given to its
+/// containers, or to its processes through a resolver of their own.
 async fn serve_names(
     spec: &AppSpec,
     run: &RunId,

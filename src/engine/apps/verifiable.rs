@@ -81,8 +81,8 @@ fn event_lines(lines: &[u8]) -> Vec<&[u8]> {
         .collect()
 }
 
-/// Counts the events in whole lines of standard output. Returns false if one of them was cut, and
-/// so could not be counted.
+/// Passes the events in these lines of standard output to the application's tracker. The reader of
+/// the output cuts a line at `LINE_BYTES_MAX`. Returns false if an event was lost in that way.
 pub(super) fn read(
     lines: &[u8],
     namespace: &NamespaceSpec,
@@ -93,7 +93,8 @@ pub(super) fn read(
     for line in event_lines(lines) {
         match parse(&String::from_utf8_lossy(line), namespace) {
             Some(event) => count(event, (at, instance), wire),
-            None => is_complete &= line.len() < LINE_BYTES_MAX,
+            None if line.len() >= LINE_BYTES_MAX => is_complete = false,
+            None => {}
         }
     }
     is_complete

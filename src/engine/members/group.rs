@@ -27,12 +27,14 @@ const ACTS_MAX: usize = 16;
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) spec: GroupSpec,
+    /// The `group.id`, which is the name in the plan with the prefix.
     pub(super) id: String,
+    /// The run's prefix for groups and transactional IDs.
     pub(super) prefix: String,
     /// Whether a transactional client writes to its topics.
     pub(super) has_transactions: bool,
     pub(super) launcher: Launcher,
-    /// Bootstrap servers and security, in the engine's names.
+    /// Bootstrap servers and security, under the property names of the members' client library.
     pub(super) connection: Vec<(&'static str, Secret)>,
     pub(super) clock: Clock,
     pub(super) runtime: Handle,
@@ -47,6 +49,8 @@ impl Group {
         self.tracker.lock()
     }
 
+    /// The settings of one member's process. Its producer is used only if the group copies its
+    /// records to an `output` topic.
     pub(super) fn settings(&self, member: u32) -> Settings {
         let GroupSpec {
             name,

@@ -119,9 +119,9 @@ impl Caller {
         }
     }
 
-    /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was
-    /// truncated below its position returns a divergence. The caller must wait for the returned
-    /// throttle time. Over a quota, there are no results.
+    /// Fetches from these partitions in one request. The broker waits for `min_bytes`, and a
+    /// partition that was truncated below its position returns a divergence. The caller must wait
+    /// for the returned throttle time. Over a quota, there are no results.
     pub(crate) async fn fetch_at_least(
         &mut self,
         min_bytes: i32,

@@ -1,5 +1,5 @@
-//! Adds up a producer's errors, throttle times and failed connections with their messages, until
-//! the engine takes them.
+//! Adds up a producer's errors, throttle times, long waits and failed connections with their
+//! messages, until the engine takes them.
 //!
 //! A healthy producer has none, and allocates nothing for them.
 
@@ -41,6 +41,7 @@ pub(crate) struct Problem {
     pub(crate) kind: ProblemKind,
     pub(crate) node: BrokerId,
     pub(crate) count: u64,
+    /// The longest throttle time or wait. It is zero for an error.
     pub(crate) longest: Duration,
     /// The first message, which can be empty.
     pub(crate) message: String,
@@ -54,7 +55,7 @@ impl Problems {
         &mut self,
         kind: ProblemKind,
         node: BrokerId,
-        length: Duration,
+        duration: Duration,
         message: impl FnOnce() -> String,
     ) {
         match self
@@ -64,13 +65,13 @@ impl Problems {
         {
             Some(known) => {
                 known.count += 1;
-                known.longest = known.longest.max(length);
+                known.longest = known.longest.max(duration);
             }
             None => self.0.push(Problem {
                 kind,
                 node,
                 count: 1,
-                longest: length,
+                longest: duration,
                 message: message(),
             }),
         }

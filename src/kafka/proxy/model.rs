@@ -392,7 +392,7 @@ pub(crate) struct ProxyView {
     /// Requests get the hashes of their records, and their preconditions.
     pub(super) follows_rules: bool,
     /// The groups with the consumer protocol (KIP-848).
-    pub(super) consumer_groups: FxHashSet<String>,
+    pub(super) consumer_protocol_groups: FxHashSet<String>,
     /// Rejected records that have not been sent again.
     pub(super) rejected: FxHashSet<u64>,
 }

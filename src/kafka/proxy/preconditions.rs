@@ -12,17 +12,19 @@ use super::request::{Header, decode};
 use crate::ids::GroupProtocol;
 use crate::ids::Precondition::{self, *};
 
-/// Of Produce and Fetch.
-const TOPIC_IDS_SINCE: i16 = 13;
-const ADDS_PARTITIONS_SINCE: i16 = 12;
-const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
-const REQUIRE_STABLE_SINCE: i16 = 7;
-const STORAGE_ERRORS_SINCE: i16 = 6;
-const LOADING_ERRORS_SINCE: i16 = 2;
+// The first versions of requests with a feature or an error code.
+const PRODUCE_AND_FETCH_TOPIC_IDS_SINCE: i16 = 13;
+const PRODUCE_ADDS_PARTITIONS_SINCE: i16 = 12;
+const LIST_OFFSETS_NOT_AVAILABLE_SINCE: i16 = 5;
+const OFFSET_FETCH_REQUIRE_STABLE_SINCE: i16 = 7;
+const FETCH_STORAGE_ERRORS_SINCE: i16 = 6;
+const TXN_COMMIT_LOADING_ERRORS_SINCE: i16 = 2;
 const EARLIEST_TIMESTAMP: i64 = -2;
 
-/// `frame` has no length prefix.
-pub(super) fn of(
+/// The preconditions that this request meets, so that only errors which a broker could return are
+/// injected. It also notes in `view` which groups use the consumer protocol. `frame` has no length
+/// prefix.
+pub(super) fn observe(
     frame: &Bytes,
     header: &Header,
     body: &Body,
@@ -35,10 +37,10 @@ pub(super) fn of(
     let all = match (api, body) {
         (_, Body::Produce(produce)) => vec![
             (AcksAll, produce.acks == -1),
-            (TopicId, version >= TOPIC_IDS_SINCE),
+            (TopicId, version >= PRODUCE_AND_FETCH_TOPIC_IDS_SINCE),
             (
                 AddsPartitions,
-                produce.transaction.is_some() && version >= ADDS_PARTITIONS_SINCE,
+                produce.transaction.is_some() && version >= PRODUCE_ADDS_PARTITIONS_SINCE,
             ),
         ],
         (ApiKey::ShareFetch, Body::Fetch(fetch)) => vec![(Session, fetch.is_incremental)],
@@ -49,12 +51,12 @@ pub(super) fn of(
             let has_epoch = topics
                 .iter()
                 .flat_map(|topic| &topic.partitions)
-                .any(|one| one.current_leader_epoch >= 0);
+                .any(|partition| partition.current_leader_epoch >= 0);
             vec![
                 (Session, fetch.is_incremental),
                 (LeaderEpoch, has_epoch),
-                (TopicId, version >= TOPIC_IDS_SINCE),
-                (StorageErrors, version >= STORAGE_ERRORS_SINCE),
+                (TopicId, version >= PRODUCE_AND_FETCH_TOPIC_IDS_SINCE),
+                (StorageErrors, version >= FETCH_STORAGE_ERRORS_SINCE),
             ]
         }
         (ApiKey::ListOffsets, _) => {
@@ -65,12 +67,12 @@ pub(super) fn of(
             )
             .unwrap_or_default();
             let partitions = || request.topics.iter().flat_map(|topic| &topic.partitions);
-            let is_near_end = version >= OFFSET_NOT_AVAILABLE_SINCE
-                && partitions().any(|one| one.timestamp != EARLIEST_TIMESTAMP);
+            let is_near_end = version >= LIST_OFFSETS_NOT_AVAILABLE_SINCE
+                && partitions().any(|partition| partition.timestamp != EARLIEST_TIMESTAMP);
             vec![
                 (
                     LeaderEpoch,
-                    partitions().any(|one| one.current_leader_epoch >= 0),
+                    partitions().any(|partition| partition.current_leader_epoch >= 0),
                 ),
                 (OffsetNearEnd, is_near_end),
             ]
@@ -84,14 +86,14 @@ pub(super) fn of(
                 topics
                     .iter()
                     .flat_map(|topic| &topic.partitions)
-                    .any(|one| one.current_leader_epoch >= 0),
+                    .any(|partition| partition.current_leader_epoch >= 0),
             )]
         }
         (ApiKey::OffsetFetch, _) => vec![
-            // The flag is the last field, before the empty list of tagged fields.
+            // `require_stable` is the last field, before the empty list of tagged fields.
             (
                 StableOffsets,
-                version >= REQUIRE_STABLE_SINCE && frame.ends_with(&[1, 0]),
+                version >= OFFSET_FETCH_REQUIRE_STABLE_SINCE && frame.ends_with(&[1, 0]),
             ),
             (
                 ConsumerMember,
@@ -102,20 +104,20 @@ pub(super) fn of(
         (_, Body::Commit(commit)) => {
             let is_member =
                 coordination::generation(header).is_some_and(|generation| generation >= 0);
-            let is_classic = !view.consumer_groups.contains(&commit.group);
+            let is_classic = !view.consumer_protocol_groups.contains(&commit.group);
             vec![
                 (Member, is_member),
                 (ClassicMember, is_member && is_classic),
                 (ConsumerMember, is_member && !is_classic),
                 (
                     LoadingErrors,
-                    api == ApiKey::TxnOffsetCommit && version >= LOADING_ERRORS_SINCE,
+                    api == ApiKey::TxnOffsetCommit && version >= TXN_COMMIT_LOADING_ERRORS_SINCE,
                 ),
             ]
         }
         (_, Body::Member(member)) => {
             if member.protocol == GroupProtocol::Consumer {
-                view.consumer_groups.insert(member.group.clone());
+                view.consumer_protocol_groups.insert(member.group.clone());
             }
             vec![(
                 Member,

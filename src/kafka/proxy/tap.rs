@@ -221,7 +221,7 @@ impl Tap {
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
         let expects_response = expects_response(&body, &header);
         let preconditions = if context.view.follows_rules {
-            preconditions::of(&frame.slice(4..), &header, &body, context.view)
+            preconditions::observe(&frame.slice(4..), &header, &body, context.view)
         } else {
             Vec::new()
         };

@@ -22,6 +22,7 @@ pub(crate) struct BatchHeader {
     pub(crate) next_offset: i64,
     /// 0 for a control batch.
     pub(crate) records: u32,
+    /// That of its first record.
     pub(crate) timestamp_ms: i64,
     pub(crate) fingerprint: u64,
     /// The producer ID, if the batch is part of a transaction or ends one.
@@ -44,14 +45,19 @@ pub(super) fn fingerprint(header: &[u8]) -> u64 {
     FxBuildHasher.hash_one((&header[identity], &header[at::RECORD_COUNT..HEADER_BYTES]))
 }
 
-/// The complete batches at the start of `log`.
+/// The complete batches at the start of `log`. They end at the first one that is cut off or
+/// malformed.
 pub(crate) fn batch_headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
     std::iter::from_fn(move || {
-        let header = log
-            .get(..HEADER_BYTES)
-            .filter(|header| header[MAGIC_AT] == MAGIC)?;
+        let header = log.get(..HEADER_BYTES)?;
+        if header[MAGIC_AT] != MAGIC {
+            return None;
+        }
         let bytes = PREFIX_BYTES + usize::try_from(i32_at(header, at::LENGTH)).ok()?;
-        log = log.get(bytes..).filter(|_| bytes >= HEADER_BYTES)?;
+        if bytes < HEADER_BYTES {
+            return None;
+        }
+        log = log.get(bytes..)?;
         let is_control = i16_at(header, at::ATTRIBUTES) & CONTROL_BIT != 0;
         let last_delta = i32_at(header, at::LAST_OFFSET_DELTA);
         Some(BatchHeader {

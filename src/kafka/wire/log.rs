@@ -103,7 +103,7 @@ pub struct LogBatch {
     pub(crate) is_control: bool,
     /// The producer ID, if the batch is part of a transaction or ends one.
     pub(crate) txn_producer_id: Option<i64>,
-    /// See [`BatchHeader`](super::header::BatchHeader).
+    /// See [`BatchHeader`](super::batch_header::BatchHeader).
     pub(crate) fingerprint: u64,
     /// If set, the log append time, which replaces each record's timestamp.
     append_time_ms: Option<i64>,

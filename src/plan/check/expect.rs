@@ -1,6 +1,6 @@
 //! `[[expect]]`.
 
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::model::{
@@ -28,7 +28,7 @@ pub(super) struct GroupLists<'a> {
 pub(super) fn read(
     sections: &[Fields<'_>],
     groups: GroupLists<'_>,
-    steps: Option<&[Timed]>,
+    steps: Option<&[TimedStep]>,
     audit: AuditSpec,
     scene: &Scene<'_>,
 ) -> Vec<Expectation> {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::grammar::problem::{Problem, list};
 use crate::grammar::raw::{At, Fields};
 use crate::model::{MetricId, Window, Windows};
@@ -14,13 +14,13 @@ use crate::step::scene::Scene;
 
 pub(super) struct PlanWindows<'a> {
     /// `None` if a step is invalid, in which case windows are not checked against the steps.
-    steps: Option<&'a [Timed]>,
+    steps: Option<&'a [TimedStep]>,
     parts: StepParts,
     actions: BTreeSet<&'static str>,
 }
 
 impl<'a> PlanWindows<'a> {
-    pub(super) fn of(steps: Option<&'a [Timed]>) -> Self {
+    pub(super) fn of(steps: Option<&'a [TimedStep]>) -> Self {
         let parts = StepParts::of(steps.unwrap_or_default());
         Self {
             steps,
@@ -191,7 +191,7 @@ fn is_outage_metric(metric: MetricId) -> bool {
     )
 }
 
-fn describe(steps: &[Timed]) -> String {
+fn describe(steps: &[TimedStep]) -> String {
     let named: Vec<String> = steps
         .iter()
         .take(STEPS_SHOWN_MAX)

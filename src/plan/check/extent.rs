@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::fault::operation::{Operation, Timed, Work};
+use crate::fault::operation::{Operation, TimedStep, Work};
 use crate::model::Window;
 use crate::ordering::CollectTree;
 use crate::record::course::Effect;
@@ -35,7 +35,7 @@ pub(super) enum Period {
 }
 
 impl StepParts {
-    pub(super) fn of(steps: &[Timed]) -> Self {
+    pub(super) fn of(steps: &[TimedStep]) -> Self {
         let mut step_parts = Self::default();
         for (step, number) in steps.iter().zip(1..) {
             step_parts.add(step, number, &[]);
@@ -43,7 +43,7 @@ impl StepParts {
         step_parts
     }
 
-    fn add(&mut self, step: &Timed, number: usize, ancestors: &[&'static str]) {
+    fn add(&mut self, step: &TimedStep, number: usize, ancestors: &[&'static str]) {
         let Operation {
             kind, parts, work, ..
         } = &step.operation;

@@ -32,7 +32,7 @@ use toml::de::DeTable;
 use super::Scenario;
 use super::sections::{AUDIT, CLUSTER, NODES_FILE, PHASES};
 use crate::fault::operation;
-use crate::fault::operation::Timed;
+use crate::fault::operation::TimedStep;
 use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
@@ -298,7 +298,9 @@ fn audit(fields: &Fields<'_>) -> AuditSpec {
     }
 }
 
-fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
+/// The grammar gives each key its default, so a duration is `None` only if it is invalid, which has
+/// been reported.
+fn phases(fields: &Fields<'_>, steps: &[TimedStep]) -> Phases {
     let length = |key| fields.duration(key);
     let warmup = length("warmup");
     let steady = length("steady");

@@ -1,4 +1,4 @@
-//! `[[requesters]]`.
+//! Checks `[[requesters]]`: clients that send only Metadata requests.
 
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{Fields, TextsOrText};
@@ -28,7 +28,10 @@ pub(super) fn read(
     sections.iter().map(group).collect()
 }
 
+/// Each requester's requests per second.
 fn rate(fields: &Fields<'_>, scene: &Scene<'_>) -> f64 {
+    // The plan is rejected, but its other problems are still collected.
+    const AFTER_ERROR: f64 = 1.0;
     match fields.rate("rate").map(|rate| (rate.value, rate.span)) {
         Some((Rate::PerSecond(rate), _)) => rate,
         Some((Rate::Max, span)) => {
@@ -36,9 +39,9 @@ fn rate(fields: &Fields<'_>, scene: &Scene<'_>) -> f64 {
             scene.report(
                 problem.hint("use a rate such as \"5/s\", and raise `count` for more load"),
             );
-            1.0
+            AFTER_ERROR
         }
-        None => 1.0,
+        None => AFTER_ERROR,
     }
 }
 

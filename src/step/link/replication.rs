@@ -38,7 +38,7 @@ pub(super) fn read(
 
 /// Traffic through the proxy would pass a cut link, and would not follow a broker to its new
 /// address.
-pub(crate) fn check_steps(steps: &[Timed], span: Range<usize>, scene: &Scene<'_>) {
+pub(crate) fn check_steps(steps: &[TimedStep], span: Range<usize>, scene: &Scene<'_>) {
     let line_of = |needs: &[Capability]| {
         flatten(steps)
             .into_iter()

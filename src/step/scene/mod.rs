@@ -27,6 +27,8 @@ use self::nodes::NodeStates;
 /// As many as the pairs of producer and partition that a run can track.
 const EXPANDED_MAX: usize = 2_000_000;
 
+/// What the plan's cluster and topics look like when a step begins, as far as the earlier steps
+/// show it. Steps are checked against it, and report their problems to it.
 #[derive(Debug)]
 pub(crate) struct Scene<'p> {
     pub(crate) problems: &'p Collector,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::clock::{Clock, Moment};
-use crate::fault::operation::{Operation, Timed};
+use crate::fault::operation::{Operation, TimedStep};
 use crate::fault::schedule::{Instruction, Schedule};
 use crate::fault::target::TargetError;
 use crate::fault::{NumberedStep, ResolvedNode};
@@ -19,8 +19,8 @@ fn s(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn step(at: u64, operation: Operation) -> Timed {
-    Timed {
+fn step(at: u64, operation: Operation) -> TimedStep {
+    TimedStep {
         at: s(at),
         operation,
         line: 1,
@@ -61,7 +61,7 @@ struct Driver {
 }
 
 impl Driver {
-    fn new(steps: &[Timed]) -> Self {
+    fn new(steps: &[TimedStep]) -> Self {
         let clock = Clock::manual();
         let zero = clock.now();
         Self {

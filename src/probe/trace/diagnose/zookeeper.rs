@@ -34,6 +34,7 @@ pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
             "Start the ZooKeeper servers that are down, or restore the network between them. If \
              only some servers were given, the others may have a quorum.",
         )),
+        // Any other error is no finding. The diagnosis lists it among its unknown checks.
         Err(_) => None,
         Ok(after) => of_controller(case, znodes.before.as_deref(), after),
     };
