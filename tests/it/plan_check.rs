@@ -624,7 +624,7 @@ fn a_valid_plan_is_parsed_into_the_model() {
     assert_eq!(plan.steps[0].operation.summary, "kill node 2");
     assert_eq!(
         plan.steps[2].operation.summary,
-        "rolling all brokers: kill, 4s down, then isr-full within 60s"
+        "rolling all brokers: kill, 4s down, then isr-full within 1m"
     );
     assert_eq!(
         plan.steps[0].line,

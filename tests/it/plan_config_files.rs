@@ -233,7 +233,7 @@ fn files_can_be_varied_and_a_copied_plan_reads_them_again() {
     fs::write(folder.path().join("b.properties"), "acks=0").unwrap();
     assert_eq!(run(&folder, compare).0, Some(0));
     assert_eq!(
-        run(&folder, "plan new copy --from plan.toml --out -").1,
+        run(&folder, "plan new copy --template plan.toml --out -").1,
         PLAN.replacen("files", "copy", 1)
     );
 }
