@@ -52,6 +52,9 @@ LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-t
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
   operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
   operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster
+# The slowest tests without Docker, which "make test-long" runs.
+LONG_IT := guards::a_fenced_broker_without_replicas guards::a_reassignment_that_cannot_be_listed guards::lease::a_topic_policy \
+  guards::load::an_unread_pipe figures::the_recordings_of_other_tests
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
@@ -116,7 +119,7 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (several hours)
-	$(if $(ONLY),,CHAOS_TEST_ALL=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --test it proofs::)
+	$(if $(ONLY),,CHAOS_TEST_ALL=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --test it -- proofs:: $(LONG_IT))
 	scripts/setup image 4.0.2
 	scripts/setup image 4.4.0
 	scripts/setup java 3.9.2 4.0.2 4.4.0
@@ -143,8 +146,9 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 	$(TARGET)/release/examples/torture --chaos $(CHAOS) --kafka $(KAFKA) --out results/torture $(TORTURE_FLAGS)
 
 .PHONY: quick
-quick: c-toolchain ## run the tests that do not need Docker
-	$(TEST) $(CARGO_TEST_FLAGS)
+quick: c-toolchain ## run the tests that do not need Docker, apart from the slowest
+	$(TEST) $(CARGO_TEST_FLAGS) --lib --bins --test hostile --bench '*' --examples
+	$(TEST) $(CARGO_TEST_FLAGS) --test it -- $(addprefix --skip ,$(LONG_IT))
 
 .PHONY: unit
 unit: c-toolchain ## run the library's unit tests, e.g. make unit ONLY=analyze::incident
