@@ -42,12 +42,14 @@ pub(super) async fn run_with_file(args: &CaseArgs) -> anyhow::Result<Measurement
         config_of(args)
     );
     let command = command_on(Some(CLIENT_CORE), program(None)?).into_std();
-    let run = FinishedRun::run(
-        command,
-        &plan,
-        &["--bootstrap", &args.bootstrap, "--allow-writes"],
-    )
-    .await?;
+    // The sink stores nothing, and reports no free disk space.
+    let flags = [
+        "--bootstrap",
+        &args.bootstrap,
+        "--allow-writes",
+        "--no-disk-estimate",
+    ];
+    let run = FinishedRun::run(command, &plan, &flags).await?;
     let test = &run.json["load_test"];
     let seconds = args.seconds as f64;
     Ok(Measurement {
