@@ -66,11 +66,15 @@ pub(crate) fn replace(path: &Path, content: &[u8], mode: WriteMode) -> io::Resul
         .truncate(true)
         .mode(permissions)
         .open(&partial)?;
-    file.write_all(content)?;
+    // A file that a killed process has left behind keeps its permissions when it is opened.
     match mode {
         WriteMode::Ordinary => {}
         WriteMode::Public => file.set_permissions(Permissions::from_mode(0o644))?,
-        WriteMode::PrivateAndSynced => file.sync_all()?,
+        WriteMode::PrivateAndSynced => file.set_permissions(Permissions::from_mode(0o600))?,
+    }
+    file.write_all(content)?;
+    if mode == WriteMode::PrivateAndSynced {
+        file.sync_all()?;
     }
     fs::rename(partial, path)
 }
@@ -86,6 +90,16 @@ pub(crate) fn partial_path(path: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_private_file_does_not_inherit_the_permissions_of_a_leftover() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("journal");
+        fs::write(partial_path(&path), "left").unwrap();
+        fs::set_permissions(partial_path(&path), Permissions::from_mode(0o644)).unwrap();
+        replace(&path, b"secret", WriteMode::PrivateAndSynced).unwrap();
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    }
 
     #[test]
     fn a_read_may_reach_its_limit_but_not_exceed_it() {
