@@ -130,6 +130,7 @@ impl LeaderReader {
             .with_topic_id(target.topic)
             .with_shape(&context.index);
         let mut apps = context.index.claims.apps.check(&target.partition, start);
+        let mut bytes = 0;
         loop {
             let offset = check.next_offset();
             if self.clock.now() >= self.deadline {
@@ -173,10 +174,13 @@ impl LeaderReader {
             }
             let committed = fetched.high_watermark;
             let mut log = fetched.records;
+            let mut left = log.len();
             while let Some(batch) = next_unpacked(&mut log)? {
                 if batch.next_offset > check.next_offset() {
                     apps.batch(&batch);
+                    bytes += (left - log.len()) as u64;
                 }
+                left = log.len();
                 check.batch(&batch, &context.index);
             }
             context.progress.records.fetch_add(
@@ -188,7 +192,9 @@ impl LeaderReader {
                     check.is_compacted =
                         check.has_gaps() && context.is_compacted(&partition.topic).await?;
                     apps.finish(check.is_compacted);
-                    return Ok(Some(check.finish(committed, &context.index, LOST_MAX)));
+                    let mut findings = check.finish(committed, &context.index, LOST_MAX);
+                    findings.partition.bytes = Some(bytes);
+                    return Ok(Some(findings));
                 }
             } else if check.next_offset() == offset {
                 return Err(LogReadError::NoRecords {

@@ -54,6 +54,7 @@ pub struct Operation {
     /// The topic that it creates.
     pub(crate) new_topic: Option<TopicSpec>,
     pub(crate) broker_properties: Option<PropertyChange>,
+    pub(crate) topic_properties: Option<PropertyChange>,
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
     pub(crate) only_if: Option<Usage>,
@@ -113,6 +114,7 @@ impl Operation {
             partitions: None,
             new_topic: None,
             broker_properties: None,
+            topic_properties: None,
             label: None,
             only_if: None,
             may_change_nothing: false,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::fault::operation::TimedStep;
+use crate::fault::operation::{Operation, flatten};
 use crate::ids::TopicName;
 use crate::model::{
     AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec,
@@ -65,6 +66,11 @@ impl Scenario {
                 .unwrap_or(Path::new(""))
                 .to_owned()
         })
+    }
+
+    /// Those of its steps, also within a `repeat`.
+    pub(crate) fn operations(&self) -> impl Iterator<Item = &Operation> {
+        flatten(&self.steps).into_iter().map(|step| &step.operation)
     }
 
     /// The size of a producer group's values. `None` if it varies, or if they come from a template

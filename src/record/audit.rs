@@ -17,6 +17,9 @@ pub struct AuditPartition {
     pub(crate) end_offset: i64,
     /// The number of data records in that range.
     pub(crate) records: u64,
+    /// The size of its record batches. Runs before 2.0.0 did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) bytes: Option<u64>,
     /// The number of control records.
     pub(crate) control_records: u64,
     /// Offsets in that range without a record, because of compaction or a gap.
@@ -43,6 +46,7 @@ impl AuditPartition {
             log_start_offset,
             end_offset: log_start_offset,
             records: 0,
+            bytes: None,
             control_records: 0,
             missing_offsets: 0,
             foreign: 0,

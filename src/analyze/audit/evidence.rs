@@ -96,6 +96,10 @@ impl Audit {
         &self.elections.restarts
     }
 
+    pub(in crate::analyze) fn log_bytes(&self, partition: &TopicPartition) -> Option<u64> {
+        self.partitions.get(partition)?.bytes
+    }
+
     /// The first offset that the audit found in a partition's log. `None` if it was not read.
     pub(in crate::analyze) fn log_start_offset(&self, partition: &TopicPartition) -> Option<u64> {
         self.partitions

@@ -171,7 +171,11 @@ pub(crate) fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation 
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
     let operation = Operation::admin(KIND.kind(), topic, format!(": {change}"), call)
         .about(Subject::of_topic(topic, TopicChange::Config));
-    operation.details(format!("({change})"))
+    Operation {
+        topic_properties: Some(change.clone()),
+        ..operation
+    }
+    .details(format!("({change})"))
 }
 
 pub(crate) fn of_broker(target: &Target, change: &PropertyChange) -> Operation {

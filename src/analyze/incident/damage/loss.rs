@@ -122,18 +122,18 @@ impl DamageBuilder<'_> {
                 .map(|incident| incident.incident)
                 .into_iter()
                 .collect(),
-            is_planned: loss
-                .topic
-                .as_ref()
-                .is_some_and(|topic| self.is_planned_deletion(cause, topic)),
+            is_planned: self.is_planned_deletion(cause, loss),
             ..DamageFinding::new(Harm::Lost, cause, records, Some(loss.group), &why)
         }
     }
 
     /// Whether the plan itself removed the records. Otherwise another user of the cluster did, and
     /// they count as lost.
-    fn is_planned_deletion(&self, cause: DamageCause, topic: &TopicName) -> bool {
+    fn is_planned_deletion(&self, cause: DamageCause, loss: &Loss<'_>) -> bool {
         let analysis = self.analysis;
+        let Some(topic) = &loss.topic else {
+            return false;
+        };
         match cause {
             DamageCause::Retention => {
                 let warm_up = analysis
@@ -141,11 +141,13 @@ impl DamageBuilder<'_> {
                     .plan
                     .as_ref()
                     .map_or(0, |plan| plan.phases.warmup.as_millis() as i64);
-                retention::can_remove_records(
-                    &analysis.settings,
-                    topic.as_str(),
-                    warm_up + millis(analysis.last_us),
-                )
+                let partition = loss.partition.as_ref();
+                let log = retention::Log {
+                    topic: topic.as_str(),
+                    oldest_ms: warm_up + millis(analysis.last_us),
+                    bytes: partition.and_then(|partition| analysis.audit.log_bytes(partition)),
+                };
+                retention::can_remove_records(&analysis.settings, log)
             }
             DamageCause::TopicDeleted => analysis.deleted_topics().contains_key(topic),
             _ => false,
