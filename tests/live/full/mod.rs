@@ -29,6 +29,7 @@ mod suite;
 mod surviving;
 mod throughput;
 mod torture;
+mod verdicts;
 mod versions;
 mod zookeeper;
 
