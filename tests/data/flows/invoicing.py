@@ -22,7 +22,8 @@ COMMITS_EARLY = KIND == "auto-commit"
 stopping = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 producer = Producer(SERVERS | ({"acks": 1} if KIND == "acks-1" else {"enable.idempotence": True}))
-group = {"group.id": KIND, "auto.offset.reset": "earliest", "session.timeout.ms": 10000, "enable.auto.offset.store": COMMITS_EARLY}
+# The session must outlast the isolation of its coordinator, or the service would read nothing that it could lose.
+group = {"group.id": KIND, "auto.offset.reset": "earliest", "session.timeout.ms": 30000, "enable.auto.offset.store": COMMITS_EARLY}
 consumer = Consumer(SERVERS | group)
 # The orders of each partition whose offsets are not stored yet, oldest first.
 pending = collections.defaultdict(collections.deque)
