@@ -274,7 +274,7 @@ pub(crate) mod tests {
         assert_eq!(
             chosen_broker(vec![view(1, 1, &[9, 9]), view(2, 2, &[0, 0])]),
             Some(2),
-            "made anew"
+            "a recreated topic"
         );
         assert_eq!(chosen_broker(vec![view(1, 1, &[9, 9])]), None);
         let mut joined = view(4, 2, &[4, 4]);

@@ -26,7 +26,7 @@ fn bottleneck(stream: &Sample, step: u32) -> Bottleneck {
     let finding = finding(stream, step);
     finding
         .bottleneck
-        .unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
+        .unwrap_or_else(|| panic!("there is no bottleneck: {:?}", finding.waterfall))
 }
 
 /// The layer, node, group, whether it is stuck, and the description.

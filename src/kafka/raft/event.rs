@@ -68,7 +68,7 @@ pub enum ImageReason {
     /// records.
     Truncated,
     /// Committed records were truncated, so the whole log was read again.
-    Anew,
+    Reread,
 }
 
 /// A record of the metadata log.

@@ -198,7 +198,7 @@ impl TailMachine {
 
     fn reset(&mut self) {
         self.log = LocalLog::default();
-        self.image_due = Some(ImageReason::Anew);
+        self.image_due = Some(ImageReason::Reread);
         self.uncommitted_since = None;
     }
 

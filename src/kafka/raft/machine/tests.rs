@@ -396,7 +396,10 @@ fn truncating_committed_records_rereads_the_log() {
     test.sends(joined(&[elected(0, 1, 1), topics(1, 1, &["b"])]), 2);
     assert_eq!(
         test.lines(),
-        ["truncated 1 from 1 on", "image Anew to 1 from 1: 1 topics"]
+        [
+            "truncated 1 from 1 on",
+            "image Reread to 1 from 1: 1 topics"
+        ]
     );
 }
 
