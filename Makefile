@@ -45,16 +45,16 @@ DEV := CFLAGS='$(or $(CFLAGS),-O0 -g0)' CXXFLAGS='$(or $(CXXFLAGS),-O0 -g0)' CAR
 # The library is compiled once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
 OPTIMISED := $(DEV) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
 # Many tests wait for timeouts, so one thread per core would leave it idle.
-TEST := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 2))} $(OPTIMISED) cargo test $(LOCKED) $(FEATURES)
+TEST := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 3))} $(OPTIMISED) cargo test $(LOCKED) $(FEATURES)
 # A thread for each test: live tests queue for the machine themselves.
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
   operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
-  operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster
+  operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster every_step::
 # The slowest tests without Docker, which "make test-long" runs.
 LONG_IT := guards::a_fenced_broker_without_replicas guards::a_reassignment_that_cannot_be_listed guards::lease::a_topic_policy \
-  guards::load::an_unread_pipe figures::the_recordings_of_other_tests
+  guards::load::an_unread_pipe figures::the_recordings_of_other_tests proofs::
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
@@ -96,7 +96,7 @@ demo: setup ## set up, build without optimisation, and run a plan on a real clus
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## test every feature, and the main ones on real brokers (about 17 minutes after the build)
+test: ## test every feature, and the main ones on real brokers (about 14 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
@@ -119,7 +119,7 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (several hours)
-	$(if $(ONLY),,CHAOS_TEST_ALL=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --test it -- proofs:: $(LONG_IT))
+	$(if $(ONLY),,CHAOS_TEST_ALL=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --test it -- $(LONG_IT))
 	scripts/setup image 4.0.2
 	scripts/setup image 4.4.0
 	scripts/setup java 3.9.2 4.0.2 4.4.0
@@ -224,7 +224,7 @@ results-max-age: results-build ## measure six values of metadata.max.age.ms; rew
 .PHONY: results-roll
 results-roll: results-build ## compare two of them in a rolling restart; rewrites results/rolling-restart (30 minutes)
 	$(CHAOS) compare plans/rolling-restart.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/roll \
-	  --vary 'producers.*.config."metadata.max.age.ms"=5s,600s'
+	  --vary metadata.max.age.ms=5s,600s
 # What the machine was too busy for, once more.
 	$(CHAOS) compare --resume $(RESULTS_WORK)/roll --again
 	$(RESULTS) rolling-restart --compared $(RESULTS_WORK)/roll
