@@ -287,6 +287,7 @@ pub(crate) mod tests {
                 overloaded_at: None,
                 expectations: vec![ExpectationFinding {
                     text,
+                    metric: None,
                     value,
                     met: Some(load <= 500),
                     value_in_words,

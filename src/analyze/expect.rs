@@ -230,6 +230,7 @@ impl Expected {
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
         let known = |value, met, words| ExpectationFinding {
             text: self.text(),
+            metric: self.metric,
             value: Some(value),
             met,
             value_in_words: words,
@@ -252,6 +253,7 @@ impl Expected {
         let value_in_words = NOT_MEASURED.to_owned();
         ExpectationFinding {
             text: self.text(),
+            metric: self.metric,
             value: None,
             met: None,
             value_in_words,

@@ -14,6 +14,7 @@ pub(crate) use self::clients::{
 };
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::findings::AuditFinding;
+use crate::analyze::by_setting::BySetting;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::effects::{Command, Flow};
 use crate::analyze::errors::Errors;
@@ -26,13 +27,14 @@ use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
 use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
 pub(crate) use crate::analyze::outage::OutageMetrics;
-use crate::analyze::problems::Problem;
+use crate::analyze::problems::{Key, Problem};
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
 use crate::analyze::verdict::class::ReasonCode;
 use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
 use crate::judge::cause::Cause;
+use crate::model::MetricId;
 use crate::ordering::Order;
 use crate::record::course::Watched;
 use crate::record::event::Totals;
@@ -103,6 +105,9 @@ pub struct Findings {
     pub(crate) warm_up_stalls: Vec<OutageMetrics>,
     /// How each group's metadata caches followed each step that added partitions.
     pub growth: Vec<GrowthFinding>,
+    /// The producer groups side by side, if they differ in one setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) by_setting: Option<BySetting>,
     /// How each step propagated through the layers. Empty if the metadata log was not read.
     pub layers: Vec<LayerFinding>,
     /// The cost of probing the layers. `None` if no probe ran.
@@ -165,6 +170,9 @@ pub struct Findings {
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,
+    /// The counts of harmed records that are unknown, or only lower bounds.
+    #[serde(skip)]
+    pub(crate) uncounted: Vec<Key>,
     /// The writers whose losses the plan chose not to check.
     #[serde(skip)]
     pub(crate) unaudited: Vec<String>,
@@ -243,6 +251,9 @@ pub(crate) struct ExpectationFinding {
     /// The expectation as written in the plan, such as
     /// `records.failed == 0 (steady) except step 1`.
     pub(crate) text: String,
+    /// `None` if this version does not know it.
+    #[serde(skip)]
+    pub(crate) metric: Option<MetricId>,
     /// The metric's value; `None`: it could not be measured.
     pub(crate) value: Option<f64>,
     /// Whether it is met; `None`: could not be checked.
@@ -252,6 +263,16 @@ pub(crate) struct ExpectationFinding {
     /// Why the value is unknown, if it is.
     #[serde(default)]
     pub(crate) unknown: Option<String>,
+}
+
+impl ExpectationFinding {
+    pub(crate) fn is_unmet_latency(&self) -> bool {
+        self.met == Some(false)
+            && matches!(
+                self.metric,
+                Some(MetricId::Latency(..) | MetricId::EndToEnd(_))
+            )
+    }
 }
 
 /// One of the checks that determine the verdict.
@@ -375,6 +396,9 @@ pub struct GrowthFinding {
     /// Time from the cache update to the first acknowledged record on a new partition, over the
     /// producers that had one.
     pub(crate) first_use_ms: Option<Spread>,
+    /// The sum of both times, for each producer.
+    #[serde(skip)]
+    pub(crate) used_ms: Option<Spread>,
 }
 
 /// A node that was stopped by something other than a step.

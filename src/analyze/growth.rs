@@ -195,6 +195,9 @@ fn finding(
         ),
         by_reason,
         first_use_ms: Spread::of(learned.iter().filter_map(first_use).map(millis)),
+        used_ms: Spread::of(learned.iter().filter_map(|found| {
+            Some(millis(found.1.time_us + first_use(found)? - since_us).max(0))
+        })),
     })
 }
 

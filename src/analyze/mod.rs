@@ -17,6 +17,7 @@ mod abort;
 pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod bench;
+pub(crate) mod by_setting;
 pub(crate) mod capacity;
 pub(crate) mod compare;
 pub(crate) mod consumers;
@@ -55,7 +56,7 @@ mod requesters;
 mod requests;
 mod retention;
 pub(crate) mod series;
-mod settings;
+pub(crate) mod settings;
 mod spread;
 pub(crate) mod storm;
 pub(crate) mod summary;
@@ -379,6 +380,8 @@ impl Analysis {
 
         let reasons = &decision.of_run.reasons;
         findings.problems = problems::complete(found, reasons, self, findings);
+        findings.uncounted = problems::uncounted(self, findings);
+        findings.by_setting = by_setting::BySetting::of(&self.settings, findings);
         for (position, problem) in findings.problems.iter().enumerate() {
             for case in problem
                 .reasons

@@ -207,6 +207,15 @@ impl Settings {
     }
 }
 
+/// The name of the Kafka property or environment variable at a path of the plan, or else the path.
+pub(crate) fn setting_name(path: &str) -> &str {
+    let name = ["config.", "env."].into_iter().find_map(|table| {
+        let (before, name) = path.split_once(table)?;
+        (before.is_empty() || before.ends_with('.')).then_some(name)
+    });
+    name.map_or(path, |name| name.trim_matches('"'))
+}
+
 /// No cause or advice may rest on a setting that the cluster ignored.
 fn use_actual_values(topics: &mut [TopicSpec], unapplied: &[Unapplied]) {
     let mut by_name = BTreeMap::of(topics.iter_mut().map(|topic| (topic.name.clone(), topic)));

@@ -286,6 +286,7 @@ fn range_s(min_ms: i64, max_ms: i64) -> String {
 fn growth_is_worded_for_one_producer_and_without_unknown_reasons() {
     let sentence = |cached_ms: &[i64]| {
         growth(&GrowthFinding {
+            used_ms: None,
             step: 1,
             topic: "t".to_owned(),
             from: None,

@@ -3,8 +3,10 @@
 use std::path::Path;
 
 use super::command::CommandArgs;
-use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
-use crate::plan::{self, PlanError, Scenario};
+use crate::plan::command::{
+    command_app, command_topic, declared_topics, extendable, without_marks,
+};
+use crate::plan::{self, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
@@ -40,12 +42,12 @@ pub(super) fn planned_brokers(written: &toml::Table) -> usize {
 
 impl AppArgs {
     /// The plan's text with the additions, unchecked. `brokers` is the size of an existing cluster.
-    pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> Result<String, PlanError> {
-        let mut text = plan::text_of(path)?;
+    pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> anyhow::Result<String> {
+        let mut text = without_marks(&plan::text_of(path)?);
         if !self.command.is_empty() {
-            text = extendable(&text, "apps")
-                + &command_app(&self.command)
-                + &self.described.keys(None);
+            // From the root, paths are absolute, and so do not depend on the plan's directory.
+            let keys = self.described.keys(None, Path::new("/"))?;
+            text = extendable(&text, "apps") + &command_app(&self.command) + &keys;
         }
         if !self.topics.is_empty() {
             let written: toml::Table = text.parse().unwrap_or_default();

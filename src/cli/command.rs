@@ -1,8 +1,10 @@
 //! The options that describe the application after `--`. They become keys of its `[[apps]]` table.
 
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
+use super::relative_paths::path_from;
 use crate::ids::SECURITY_PROTOCOLS;
 use crate::model::units::show_duration;
 
@@ -43,20 +45,9 @@ pub(super) struct CommandArgs {
         long,
         value_name = "FILE",
         requires = "security",
-        value_delimiter = ',',
-        value_parser = absolute
+        value_delimiter = ','
     )]
     certificate: Vec<String>,
-}
-
-/// The stored plan must find the file from its own directory.
-pub(super) fn absolute(path: &str) -> Result<String, String> {
-    let absolute = std::path::absolute(Path::new(path))
-        .map(PathBuf::into_os_string)
-        .map_err(|error| error.to_string())?;
-    absolute
-        .into_string()
-        .map_err(|_| "the path is not UTF-8".to_owned())
 }
 
 impl CommandArgs {
@@ -70,8 +61,9 @@ impl CommandArgs {
         !self.certificate.is_empty()
     }
 
-    /// One key on each line. `session` limits the lifetime of SASL sessions.
-    pub(super) fn keys(&self, session: Option<Duration>) -> String {
+    /// One key on each line. `session` limits the lifetime of SASL sessions, and `directory` is
+    /// where the plan's relative paths start.
+    pub(super) fn keys(&self, session: Option<Duration>, directory: &Path) -> io::Result<String> {
         let keys = [
             (self.job, "kind = \"job\"\n"),
             (self.irregular, "writes = \"irregular\"\n"),
@@ -85,16 +77,18 @@ impl CommandArgs {
         if let Some(protocol) = &self.security {
             text += &format!("security = {{ protocol = \"{}\"", protocol.to_uppercase());
             if !self.certificate.is_empty() {
-                text += &format!(
-                    ", certificate = {}",
-                    toml::Value::from(self.certificate.clone())
-                );
+                let files = self
+                    .certificate
+                    .iter()
+                    .map(|file| path_from(directory, file.as_ref()));
+                let files = files.collect::<io::Result<Vec<_>>>()?;
+                text += &format!(", certificate = {}", toml::Value::from(files));
             }
             text.extend(
                 session.map(|session| format!(", session = \"{}\"", show_duration(session))),
             );
             text += " }\n";
         }
-        text
+        Ok(text)
     }
 }

@@ -1,9 +1,12 @@
 //! The options of `chaos suite` and `chaos hunt` that feed an application and verify its results.
 //! They become tables of a plan.
 
+use std::io;
+use std::path::Path;
+
 use super::UsageError;
 use super::apps::topic_name;
-use super::command::absolute;
+use super::relative_paths::path_from;
 use crate::model::{IdSource, InputCondition};
 use crate::plan::suite::Feed;
 
@@ -58,7 +61,7 @@ struct Topics(Vec<String>);
 fn feed(text: &str) -> Result<(String, Option<String>), String> {
     match text.split_once('=') {
         Some((_, "")) => Err("write NAME=FILE, such as orders=order.json".to_owned()),
-        Some((topic, file)) => Ok((topic_name(topic)?, Some(absolute(file)?))),
+        Some((topic, file)) => Ok((topic_name(topic)?, Some(file.to_owned()))),
         None => Ok((topic_name(text)?, None)),
     }
 }
@@ -109,24 +112,25 @@ impl FlowArgs {
         self.has_sink() || self.source.is_some()
     }
 
-    pub(super) fn feeds(&self) -> Vec<Feed> {
-        let record = |path: &String| {
-            (
-                if crate::run::is_template_file(path) {
+    /// `directory` is where the plan's relative paths start.
+    pub(super) fn feeds(&self, directory: &Path) -> io::Result<Vec<Feed>> {
+        let mut feeds = Vec::new();
+        for (topic, file) in &self.feed {
+            let mut record = None;
+            if let Some(file) = file {
+                let key = if crate::run::is_template_file(file) {
                     "template-file"
                 } else {
                     "file"
-                },
-                path.clone(),
-            )
-        };
-        self.feed
-            .iter()
-            .map(|(topic, file)| Feed {
+                };
+                record = Some((key, path_from(directory, file.as_ref())?));
+            }
+            feeds.push(Feed {
                 topic: topic.clone(),
-                record: file.as_ref().map(record),
-            })
-            .collect()
+                record,
+            });
+        }
+        Ok(feeds)
     }
 
     /// The topics of the flows, each with whether it is an output that no flow reads.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::command::CommandArgs;
 use super::existing::ObservedArgs;
 use super::flows::FlowArgs;
+use super::relative_paths::path_from;
 use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::cluster::proxy::check_dns_faults;
@@ -17,6 +18,7 @@ use crate::files::{self, WriteMode};
 use crate::hunt::{Search, Settings, Summary, Trial};
 use crate::model::secret::mask_plan;
 use crate::model::units::{self, show_duration};
+use crate::plan::command::TRIAL_PATH;
 use crate::plan::suite::{Options, TrialPlan, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
@@ -154,7 +156,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     // Invalid options must not leave a directory behind.
     let existing = arguments.cluster.connect().await?;
     let existing = existing.as_ref();
-    let base = arguments.plan(existing, None, None, "")?;
+    let base = arguments.plan(existing, None, None, "", "")?;
     let found = DryRun::of(
         &base.plan,
         crate::run::Site::of(existing),
@@ -219,7 +221,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
             .map(|()| summary)
     };
     let hunt = Hunt {
-        plan: &|trial, namespace| arguments.plan(existing, Some(trial), Some(namespace), ""),
+        plan: &|trial, namespace| arguments.plan(existing, Some(trial), Some(namespace), "", ""),
         base: &base,
         existing,
         // If the process is killed, the files say that the hunt did not end.
@@ -268,10 +270,13 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
             "it is damaged, or from a later release; start a new hunt".to_owned(),
         ));
     }
-    if let Some((stored, given)) = mask_plan(&state.plan)
+    // Before 2.0.0, the paths of its files were absolute.
+    let working = std::env::current_dir().map_err(|error| unusable(error.to_string()))?;
+    let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
+    if let Some((stored, given)) = relative(&mask_plan(&state.plan))
         .lines()
         .chain([""])
-        .zip(plan.lines().chain([""]))
+        .zip(relative(plan).lines().chain([""]))
         .find(|(stored, given)| stored != given)
     {
         return Err(unusable(format!(
@@ -283,21 +288,24 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
 }
 
 impl Arguments {
-    /// `about` is empty except in the plan of a finding.
+    /// `about` and `directory` are empty except in the plan of a finding.
     fn plan(
         &self,
         existing: Option<&Existing>,
         trial: Option<&Trial>,
         namespace: Option<&str>,
         about: &str,
+        directory: &str,
     ) -> anyhow::Result<Parsed> {
-        let mut app_keys = self.app.keys(trial.and_then(Trial::session));
+        let mut app_keys = self
+            .app
+            .keys(trial.and_then(Trial::session), Path::new(""))?;
         app_keys.extend(
             trial
                 .and_then(|trial| trial.grace)
                 .map(|grace| format!("grace = \"{}\"\n", show_duration(grace))),
         );
-        let feeds = self.flows.feeds();
+        let feeds = self.flows.feeds(Path::new(""))?;
         let flow_topics = self.flows.topics();
         let tables = self.flows.tables()?;
         let (phases, faults) = trial
@@ -311,6 +319,7 @@ impl Arguments {
             creates_topics: self.auto_create_topics,
             command: &self.command,
             app_keys: &app_keys,
+            directory,
             kafka: self.kafka.as_deref(),
             seed: Some(self.seed),
             existing: existing.map(|existing| &existing.additions),
@@ -322,7 +331,7 @@ impl Arguments {
             }),
             ..Options::default()
         };
-        Ok(build("hunt.toml", options).map_err(PlanError::from)?)
+        Ok(build(TRIAL_PATH, options).map_err(PlanError::from)?)
     }
 
     fn write_results(
@@ -331,6 +340,7 @@ impl Arguments {
         summary: &Summary,
         folder: &Path,
     ) -> anyhow::Result<()> {
+        let directory = path_from(folder, Path::new(""))?;
         for finding in summary.findings.iter().chain(&summary.unconfirmed) {
             let reset = if self.reset.is_some() {
                 " Run the command of --reset first."
@@ -339,7 +349,13 @@ impl Arguments {
             };
             let about = format!("The application {}.{reset}", finding.description);
             let plan = self
-                .plan(existing, Some(&finding.reproduction), None, &about)?
+                .plan(
+                    existing,
+                    Some(&finding.reproduction),
+                    None,
+                    &about,
+                    &directory,
+                )?
                 .plan;
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }

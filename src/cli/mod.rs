@@ -29,6 +29,7 @@ mod output;
 mod parse;
 pub mod plan;
 mod plan_args;
+mod relative_paths;
 mod report;
 mod run;
 mod setup;

@@ -11,6 +11,7 @@ use super::command::CommandArgs;
 use super::existing::ExistingArgs;
 use super::flows::FlowArgs;
 use super::gate::{Baseline, GateArgs};
+use super::relative_paths::path_from;
 use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
@@ -181,8 +182,15 @@ async fn measure(
         ))
         .into());
     }
-    let app_keys = arguments.app.keys(None);
-    let feeds = arguments.flows.feeds();
+    // Relative paths start at the file of `--apps`.
+    let start = arguments
+        .apps
+        .as_deref()
+        .and_then(Path::parent)
+        .unwrap_or(Path::new(""));
+    let directory = path_from(Path::new(""), start)?;
+    let app_keys = arguments.app.keys(None, start)?;
+    let feeds = arguments.flows.feeds(start)?;
     let flow_topics = arguments.flows.topics();
     let tables = arguments.flows.tables()?;
     let options = Options {
@@ -195,6 +203,7 @@ async fn measure(
         creates_topics: arguments.auto_create_topics,
         apps: apps.as_ref().map(|(path, text)| AppsFile { path, text }),
         command: &arguments.command,
+        directory: &directory,
         kafka: arguments.kafka.as_deref(),
         seed: arguments.seed,
         existing: existing.as_ref().map(|existing| &existing.additions),
@@ -223,8 +232,13 @@ async fn measure(
     let results = results_folder(out, NAME, &clock).map_err(|error| folder_error(error, out))?;
     let folder = results.path();
     let path = results.file(PLAN);
-    write_file(&path, &text)?;
+    let directory = path_from(folder, start)?;
+    let options = Options {
+        directory: &directory,
+        ..options
+    };
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
+    write_file(&path, &mask_plan(&checked.plan.source.text))?;
     let mut runs = Vec::new();
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
     // The command was typed by the user, or `--apps` has already required `--allow-exec`.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use super::Scenario;
 use crate::ordering::CollectTree;
 
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a
@@ -45,6 +46,45 @@ pub(crate) fn command_app(command: &[String]) -> String {
         "\n\n{COMMAND_MARK}\n[[apps]]\nname = \"app\"\ncommand = {}\n",
         toml::Value::from(command.to_vec())
     )
+}
+
+/// Removes the marks from the text of a file, which may be a copy of a run's plan. They must stand
+/// only for what this command line adds. Every line keeps its number.
+pub(crate) fn without_marks(text: &str) -> String {
+    let mut unmarked = String::new();
+    for line in text.split_inclusive('\n') {
+        let is_mark =
+            line.starts_with(SET_MARK) || [COMMAND_MARK, TOPIC_MARK].contains(&line.trim_end());
+        unmarked += if is_mark { "\n" } else { line };
+    }
+    unmarked
+}
+
+/// The first lines of a suite's plan.
+pub(super) const SUITE_IDENTITY: &str =
+    "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
+
+/// Stands for the path of a trial's plan, which is not written to a file.
+pub(crate) const TRIAL_PATH: &str = "hunt.toml";
+
+/// Where the text of a run's plan comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// A file or a built-in plan, and the additions of the command line.
+    File,
+    Suite,
+    /// A trial of a hunt.
+    Trial,
+}
+
+pub(crate) fn origin(plan: &Scenario) -> Origin {
+    if plan.source.text.contains(SUITE_IDENTITY) {
+        Origin::Suite
+    } else if plan.source.path == TRIAL_PATH && plan.name == "hunt" && plan.namespace.is_some() {
+        Origin::Trial
+    } else {
+        Origin::File
+    }
 }
 
 /// Starts the comment that records one `--set`.

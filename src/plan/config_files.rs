@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -42,11 +42,12 @@ pub(crate) fn embed_for(
     let mut bytes = text.len();
     for variant in variants.iter().map(AsRef::as_ref) {
         let mut problems = Vec::new();
+        let directory = directory(plan, variant);
         for (name, span) in missing(variant) {
             if copies.contains_key(&name) {
                 continue;
             }
-            match copy(plan, &name) {
+            match copy(&directory, &name) {
                 Ok(copy) => {
                     bytes += copy.len();
                     copies.insert(name, copy);
@@ -75,6 +76,15 @@ pub(crate) fn embed_for(
     Ok(copies
         .values()
         .fold(text.to_owned(), |text, copy| text + copy))
+}
+
+/// Where the relative paths of a plan start. The plan has not been checked yet.
+fn directory(plan: &Path, text: &str) -> PathBuf {
+    let written: toml::Table = text.parse().unwrap_or_default();
+    let own = written.get("directory").and_then(toml::Value::as_str);
+    plan.parent()
+        .unwrap_or(Path::new(""))
+        .join(own.unwrap_or_default())
 }
 
 /// The files that a plan names but has not embedded. Invalid TOML yields none, and is reported when
@@ -106,8 +116,8 @@ fn missing(text: &str) -> Vec<(String, Range<usize>)> {
 }
 
 /// The table for one file. The error is a message and a hint.
-fn copy(plan: &Path, name: &str) -> Result<String, (String, &'static str)> {
-    let path = plan.parent().unwrap_or(Path::new("")).join(name);
+fn copy(directory: &Path, name: &str) -> Result<String, (String, &'static str)> {
+    let path = directory.join(name);
     let shown = path.display();
     let hint = "name a Java properties file; a relative path starts at the plan's directory";
     let text = read(&path).map_err(|error| (format!("cannot read {shown}: {error}"), hint))?;

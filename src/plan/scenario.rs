@@ -53,19 +53,20 @@ pub struct Scenario {
     pub(crate) node_map: NodeMap,
     pub(crate) watch: Option<WatchSpec>,
     pub source: PlanSource,
-    /// Replaces the directory of a generated plan as the start of its relative paths.
+    /// The plan's `directory`.
     pub(crate) own_directory: Option<PathBuf>,
 }
 
 impl Scenario {
     /// The base directory of its relative paths.
     pub(crate) fn directory(&self) -> PathBuf {
-        self.own_directory.clone().unwrap_or_else(|| {
-            Path::new(&self.source.path)
-                .parent()
-                .unwrap_or(Path::new(""))
-                .to_owned()
-        })
+        let of_file = Path::new(&self.source.path)
+            .parent()
+            .unwrap_or(Path::new(""));
+        match &self.own_directory {
+            Some(directory) => of_file.join(directory),
+            None => of_file.to_owned(),
+        }
     }
 
     /// Those of its steps, also within a `repeat`.

@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::Path;
 
 use toml::de::{DeTable, DeValue};
 
-use super::command::{command_app, declared_topics, has_array_header, topic_table};
+use super::command::{SUITE_IDENTITY, command_app, declared_topics, has_array_header, topic_table};
 use super::existing::Additions;
 use super::suite_steps::{Targets, steps};
 use super::{Parsed, Problems, Scenario, syntax};
@@ -21,9 +20,6 @@ const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
 
 const ISOLATION: &str = "isolation";
-
-const IDENTITY: &str =
-    "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
 
 /// Extra broker properties for a hunt, which forms hundreds of groups.
 const TRIAL_PROPERTIES: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
@@ -68,6 +64,8 @@ pub(crate) struct Options<'a> {
     pub(crate) app_keys: &'a str,
     /// The values of `--faults`.
     pub(crate) faults: &'a [String],
+    /// The plan's `directory`, unless it is empty.
+    pub(crate) directory: &'a str,
     pub(crate) kafka: Option<&'a str>,
     pub(crate) seed: Option<u64>,
     /// An existing cluster. The suite needs three brokers there.
@@ -165,13 +163,6 @@ pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems
         };
         parsed = parse(&steps(&faults, targets))?;
     }
-    parsed.plan.own_directory = Some(
-        options
-            .apps
-            .and_then(|file| Path::new(file.path).parent())
-            .unwrap_or(Path::new(""))
-            .to_owned(),
-    );
     Ok(parsed)
 }
 
@@ -326,10 +317,14 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
                 phases.to_owned(),
             )
         }
-        None => (IDENTITY.to_owned(), "", suite_phases(options.faults)),
+        None => (SUITE_IDENTITY.to_owned(), "", suite_phases(options.faults)),
+    };
+    let directory = match options.directory {
+        "" => String::new(),
+        path => format!("directory = {}\n", quoted(path)),
     };
     let mut text = format!(
-        r#"{identity}seed = {seed}
+        r#"{identity}{directory}seed = {seed}
 outage-threshold = "1s"
 checks = "strict"
 

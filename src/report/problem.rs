@@ -1,9 +1,11 @@
 //! A problem as a block of text or Markdown.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use console::measure_text_width;
 
+use crate::analyze::compare::pace::describe_time;
 use crate::analyze::explanation::model::Advice;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
@@ -154,11 +156,7 @@ impl Problem {
         );
         for fix in self.fixes.iter().take(detail.fixes) {
             lines.extend(indented("  Fix", &sentences(fix), LABEL_WIDTH));
-            lines.extend(
-                fix.command
-                    .iter()
-                    .flat_map(|command| command_lines("  Try", command, LABEL_WIDTH)),
-            );
+            lines.extend(command_lines("  Try", fix, LABEL_WIDTH));
         }
         lines
     }
@@ -238,8 +236,8 @@ pub(in crate::report) fn sentences(advice: &Advice) -> String {
 
 pub(in crate::report) fn advice_markdown(label: &str, advice: &Advice) -> [Vec<String>; 2] {
     // An indented code block has no fence that a path could close.
-    let command = advice
-        .command
+    let command = timed_command(advice);
+    let command = command
         .iter()
         .flat_map(|command| command.split(['\n', '\r']))
         .map(|line| format!("    {line}"));
@@ -249,12 +247,24 @@ pub(in crate::report) fn advice_markdown(label: &str, advice: &Advice) -> [Vec<S
     ]
 }
 
-/// A command that can be pasted. A long one is continued before its changes, and before the options
-/// that select a cluster.
-pub(in crate::report) fn command_lines(label: &str, command: &str, width: usize) -> Vec<String> {
+/// The command that measures a change, with its duration as a comment.
+pub(in crate::report) fn timed_command(advice: &Advice) -> Option<String> {
+    let mut command = advice.command.clone()?;
+    if let Some(seconds) = advice.command_seconds {
+        command += &format!("  # about {}", describe_time(Duration::from_secs(seconds)));
+    }
+    Some(command)
+}
+
+/// That command, so that it can be pasted. A long one is continued before its changes, and before
+/// the options that select a cluster.
+pub(in crate::report) fn command_lines(label: &str, advice: &Advice, width: usize) -> Vec<String> {
+    let Some(command) = timed_command(advice) else {
+        return Vec::new();
+    };
     let line = format!("{label:width$}{command}");
     let Some((start, changes)) = line
-        .rsplit_once(" --vary ")
+        .split_once(" --vary ")
         .filter(|_| measure_text_width(&line) > WIDTH)
     else {
         return vec![line];

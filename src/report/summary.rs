@@ -23,7 +23,7 @@ use crate::report::problem::{
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::Table;
-use crate::report::text::{self, Place, apps, consumer_groups};
+use crate::report::text::{self, Place, apps, by_setting, consumer_groups};
 
 const LABEL_WIDTH: usize = 12;
 const INCIDENT_COLUMNS: [&str; 4] = ["<Incident", "Stalled", "Longest", "<Cause"];
@@ -103,10 +103,17 @@ impl Summary<'_> {
         )];
         top.extend(wrapped(&Vec::from_iter(rest).join(" "), WIDTH));
 
+        let by_setting = text_lines(by_setting::table(self.findings).table, style);
+        let table_lines = by_setting.len();
+        if by_setting::answer(self.findings).is_some() {
+            top.push(String::new());
+            top.extend(by_setting);
+        }
+
         if problems.is_empty() {
             let mut below = self.below(problems, Omitted::Nothing, style);
             // The rows follow the first line at once.
-            top.extend(if below[0].is_empty() {
+            top.extend(if below[0].is_empty() && table_lines == 0 {
                 std::mem::take(&mut below[1])
             } else {
                 Vec::new()
@@ -124,7 +131,8 @@ impl Summary<'_> {
         let has_several = |count: usize| usize::from(count > 1);
         let available = self.limit(
             SCREEN_LINES[has_several(problems.len())
-                * (1 + has_several(apps::overview(self.findings).rows().len()))],
+                * (1 + has_several(apps::overview(self.findings).rows().len()))]
+                + table_lines,
         );
         // A doubt about the run must not hide the worst thing that happened to a client.
         let first_of_client = problems.iter().position(|problem| {
@@ -212,6 +220,10 @@ impl Summary<'_> {
             [text_lines(applications, style), passed].concat(),
             rows.iter().flat_map(row_lines).collect(),
         ];
+        // Otherwise that table follows the first line.
+        if by_setting::answer(self.findings).is_none() {
+            below.push(text_lines(by_setting::table(self.findings).table, style));
+        }
         below.push(unless(GroupsAndNotes, prose(&self.notes(problems))));
         below.extend(self.load_limit().map(limit_lines));
         below.push(unless(
@@ -257,6 +269,19 @@ impl Summary<'_> {
             self.findings.verdict.word(),
             escape(&rest)
         )]];
+        let by_setting = by_setting::table(self.findings).table;
+        let columns = by_setting.used_columns();
+        let by_setting = Vec::from_iter((!columns.is_empty()).then(|| {
+            markdown::columns(&by_setting, &columns)
+                .trim_end()
+                .to_owned()
+        }));
+        let [above, below] = if by_setting::answer(self.findings).is_some() {
+            [by_setting, Vec::new()]
+        } else {
+            [Vec::new(), by_setting]
+        };
+        paragraphs.push(above);
         for (at, problem) in problems.iter().enumerate().take(INCIDENTS_MAX) {
             if at > 0 || !is_first_stated {
                 paragraphs.push(vec![format!(
@@ -273,6 +298,7 @@ impl Summary<'_> {
             paragraphs.push(vec!["### Figures".to_owned()]);
         }
         paragraphs.push(markdown_lines(&self.applications(problems)));
+        paragraphs.push(below);
         let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
         let mut items = Vec::from_iter(
             self.rows(problems)
@@ -313,15 +339,16 @@ impl Summary<'_> {
 
     /// What follows the verdict, and whether that is the effect of the first problem.
     fn first_line(self) -> (String, bool) {
-        let (text, is_effect) = match problem::worst(self.findings) {
-            None => (
-                format!(" ({})", Headline::of(self.findings).qualifier),
-                false,
-            ),
-            Some((text, is_effect)) => (
-                format!("{} {text}", problem::connective(self.findings.verdict)),
+        let findings = self.findings;
+        let (text, is_effect) = if let Some(answer) = by_setting::answer(findings) {
+            (format!(": {answer}"), false)
+        } else if let Some((text, is_effect)) = problem::worst(findings) {
+            (
+                format!("{} {text}", problem::connective(findings.verdict)),
                 is_effect,
-            ),
+            )
+        } else {
+            (format!(" ({})", Headline::of(findings).qualifier), false)
         };
         let unchecked =
             problem::unchecked_losses(self.findings).map(|remark| format!("; {remark}"));
@@ -536,12 +563,7 @@ pub(super) fn limit_lines(limit: &Limit) -> Vec<String> {
     let mut lines = Vec::from_iter(labelled("Limit", &limit.sentence()));
     if let Some(advice) = &limit.advice {
         lines.extend(labelled("Advice", &sentences(advice)));
-        lines.extend(
-            advice
-                .command
-                .iter()
-                .flat_map(|command| command_lines("Try", command, LABEL_WIDTH)),
-        );
+        lines.extend(command_lines("Try", advice, LABEL_WIDTH));
     }
     lines
 }

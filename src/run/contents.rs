@@ -1,6 +1,10 @@
 //! Reads the templates, files and schemas of a plan's records before anything starts.
 
+use std::num::NonZeroU32;
+use std::path::PathBuf;
 use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::{RunError, registry};
 use crate::audit::flow::has_id;
@@ -9,8 +13,7 @@ use crate::engine::{EngineError, contents};
 use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::load::payload;
-use crate::model::{FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
-use crate::ordering::CollectTree;
+use crate::model::{ContentSpec, FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
 use crate::plan::Scenario;
 
 const SAMPLES: u64 = 3;
@@ -19,13 +22,7 @@ const SAMPLE_CHARS_MAX: usize = 300;
 
 /// Loads the record contents, and checks that the flows can find their IDs in them.
 pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
-    let loaded = contents::load(
-        plan,
-        &PlanFiles {
-            are_records_valid: try_schemas(plan)?,
-            ..contents::files(plan)
-        },
-    )?;
+    let loaded = read(plan)?;
     for (flow, group) in plan
         .effects
         .flows
@@ -39,7 +36,7 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
         {
             continue;
         }
-        let content = loaded.get(&group.name);
+        let content = loaded.get(&group.name).map(Arc::as_ref);
         let has_pointer = flow
             .condition
             .as_ref()
@@ -59,35 +56,83 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
         }
         .into());
     }
-    Ok(loaded
-        .into_iter()
-        .map(|(group, content)| (group, Arc::new(content)))
-        .collect_tree())
+    Ok(loaded)
+}
+
+/// All that the content of a group is made from, apart from what its files hold.
+#[derive(PartialEq)]
+struct Source {
+    directory: PathBuf,
+    content: ContentSpec,
+    group: String,
+    producers: u32,
+    topics: usize,
+    keys: Option<NonZeroU32>,
+}
+
+/// The plans of one command mostly have the same records, so it keeps the contents that it read
+/// last.
+static LAST_READ: Mutex<Option<(Vec<Source>, Contents)>> = Mutex::new(None);
+
+/// The contents that a child process has validated for this command, with their plans' directories.
+static VALIDATED: Mutex<Vec<(PathBuf, ContentSpec)>> = Mutex::new(Vec::new());
+
+fn read(plan: &Scenario) -> Result<Contents, EngineError> {
+    let sources = Vec::from_iter(plan.contents().map(|(group, content)| Source {
+        directory: plan.directory(),
+        content: content.clone(),
+        group: group.name.clone(),
+        producers: group.count,
+        topics: group.topics.len(),
+        keys: group.record.keys,
+    }));
+    if let Some((known, contents)) = &*LAST_READ.lock()
+        && *known == sources
+    {
+        return Ok(contents.clone());
+    }
+    let files = PlanFiles {
+        are_records_valid: try_schemas(plan)?,
+        ..contents::files(plan)
+    };
+    let mut loaded = Contents::new();
+    for (group, content) in contents::load(plan, &files)? {
+        loaded.insert(group, Arc::new(content));
+    }
+    *LAST_READ.lock() = Some((sources, loaded.clone()));
+    Ok(loaded)
 }
 
 /// Returns whether a child process has validated the records of every group with a schema.
 fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
     let mut are_valid = true;
-    for (group, schema) in plan
-        .contents()
-        .filter_map(|(group, content)| Some((&group.name, content.schema.as_ref()?)))
-    {
-        let directory = plan.directory().into_os_string().into_encoded_bytes();
-        are_valid &= bounded::try_first(&Task::Records {
+    for (group, content) in plan.contents() {
+        let Some(schema) = &content.schema else {
+            continue;
+        };
+        let source = (plan.directory(), content.clone());
+        if VALIDATED.lock().contains(&source) {
+            continue;
+        }
+        let task = Task::Records {
             plan: plan.source.text.clone(),
-            directory,
-            group: group.clone(),
-        })
-        .map_err(|failure| {
+            directory: plan.directory().into_os_string().into_encoded_bytes(),
+            group: group.name.clone(),
+        };
+        let was_tried = bounded::try_first(&task).map_err(|failure| {
             let reason = match failure {
                 Failure::Invalid(reason) => reason,
                 Failure::Exceeded(why) => format!("{}: {why}", schema.schema_file),
             };
             EngineError::Config {
-                group: group.clone(),
+                group: group.name.clone(),
                 source: reason.into(),
             }
         })?;
+        if was_tried {
+            VALIDATED.lock().push(source);
+        }
+        are_valid &= was_tried;
     }
     Ok(are_valid)
 }

@@ -1,7 +1,11 @@
-//! Black-box tests of `chaos compare`: arguments and dry runs.
+//! Black-box tests of `chaos compare`: arguments, dry runs and recorded runs.
 
 use std::path::{Path, PathBuf};
 
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::figures::with_histories;
 use crate::program::{chaos, text};
 
 /// Runs of a few seconds on one node.
@@ -228,4 +232,70 @@ fn without_a_container_engine_a_comparison_fails_and_leaves_no_folder() {
         "{printed}"
     );
     assert!(!out.exists(), "a folder was left");
+}
+
+/// The two runs differ in the `auto.offset.reset` of a Java consumer. By its own log, it began the
+/// two new partitions at the offsets 49 and 46 with `latest`, and at 0 with `earliest`.
+#[test]
+fn two_runs_are_compared_by_their_problems_and_the_key_in_which_their_plans_differ() {
+    let [latest, again, earliest, twin] = ["latest", "latest", "earliest", "earliest"]
+        .map(|name| with_histories(&format!("compare/{name}")));
+    let compared = |first: &TempDir, second: &TempDir| {
+        let mut command = chaos(&["compare", "--json"]);
+        let output = command
+            .args([first.path(), second.path()])
+            .output()
+            .unwrap();
+        let found: Value = serde_json::from_slice(&output.stdout).unwrap();
+        (output.status.code(), found)
+    };
+
+    let (code, found) = compared(&latest, &earliest);
+    assert_eq!(code, Some(0));
+    assert_eq!(
+        found["answer"],
+        "RESET: with `latest`, `billing` skipped 95 records; with `earliest`, it skipped none \
+         (one run each)"
+    );
+    let cell = |count: u64| {
+        json!(
+            {"runs": 1, "harmed_runs": count.min(1), "min": count, "max": count, "is_exact": true}
+        )
+    };
+    assert_eq!(
+        found["harms"],
+        json!([{"kind": "skipped", "clients": ["billing"], "cells": [cell(49 + 46), cell(0)]}])
+    );
+
+    for (first, second, expected_code, start) in [
+        (&latest, &again, 1, "No variant avoids the harm: "),
+        (&earliest, &twin, 0, "Every variant passed; "),
+    ] {
+        let (code, found) = compared(first, second);
+        assert_eq!(code, Some(expected_code));
+        assert!(
+            found["answer"].as_str().unwrap().starts_with(start),
+            "{}",
+            found["answer"]
+        );
+    }
+}
+
+#[test]
+fn a_propertys_own_name_and_one_run_each_are_enough() {
+    let arguments = "compare rolling-restart --set broker.session.timeout.ms=4500 --vary \
+                     metadata.max.age.ms=2s,10s --repeat 1 --dry-run";
+    let output = chaos(&Vec::from_iter(arguments.split(' ')))
+        .output()
+        .unwrap();
+    let printed = text(&output);
+    for part in [
+        "2 variants x 1 run = 2 runs, about ",
+        "producers.*.config.\"metadata.max.age.ms\" = 10s",
+    ] {
+        assert!(
+            output.status.success() && printed.contains(part),
+            "{printed}"
+        );
+    }
 }

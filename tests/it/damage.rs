@@ -34,14 +34,14 @@ fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
             "lost",
             "acks_before_replication",
             "kill broker 1",
-            "producers.hasty.config.\"acks\"=1,all",
+            "producers.hasty.config.acks=1,all",
         ),
         (
             "damage/unclean-election",
             "lost",
             "unclean_election",
             "kill broker 1",
-            "\"unclean.leader.election.enable\"=true,false",
+            "unclean.leader.election.enable=true,false",
         ),
         (
             "damage/power-loss",
@@ -62,14 +62,14 @@ fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
             "duplicated",
             "retry_without_idempotence",
             "kill broker",
-            "plain.config.\"enable.idempotence\"=false,true",
+            "enable.idempotence=false,true",
         ),
         (
             "damage/in-flight",
             "reordered",
             "requests_in_flight",
             "protocol",
-            "writer.config.\"enable.idempotence\"=false,true",
+            "enable.idempotence=false,true",
         ),
         (
             "groups/causes",

@@ -77,10 +77,11 @@ fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, Stri
     let summary = replay.text(false, false);
     assert!(!json.contains("plan_unreadable"), "{name}: {summary}");
     replay.write_page().unwrap();
-    let problems = serde_json::from_str::<Value>(&json).unwrap()["problems"]
+    let parsed: Value = serde_json::from_str(&json).unwrap();
+    let problems = parsed["problems"].as_array().unwrap();
+    let table_lines = parsed["by_setting"]["groups"]
         .as_array()
-        .unwrap()
-        .clone();
+        .map_or(0, |rows| rows.len() + 1);
     let repeated = problems
         .iter()
         .enumerate()
@@ -88,7 +89,7 @@ fn replay(name: &str, run: &Path, violations: &mut Vec<String>) -> (String, Stri
     violations.extend(
         repeated.map(|(_, problem)| format!("{name}: listed twice: {}", problem["effect"])),
     );
-    if problems.len() == 1 && summary.lines().count() > 20 {
+    if problems.len() == 1 && summary.lines().count() > 20 + table_lines {
         violations.push(format!("{name}: over 20 lines for one problem"));
     }
     violations.extend(

@@ -8,6 +8,7 @@
 mod browser;
 mod compare;
 mod facts;
+mod first_screen;
 mod overview;
 mod reading;
 

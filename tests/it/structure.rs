@@ -165,6 +165,7 @@ const ALLOWED: [(&str, &[&str]); 36] = [
             "model",
             "plan::command",
             "plan::read",
+            "plan::vary",
             "plan::Scenario",
             "kafka::wire::error",
             "kafka::wire::names",

@@ -40,6 +40,8 @@ mod kubernetes;
 mod layers;
 mod librdkafka;
 mod losses;
+#[path = "../it/max_age/arithmetic.rs"]
+mod max_age;
 mod operations;
 mod plans;
 mod priority;

@@ -235,8 +235,20 @@ impl Outputs<'_> {
         };
         // It may begin a sentence.
         let effect = &first["effect"].as_str().unwrap()[1..];
-        let start =
-            Vec::from_iter(self.summary.lines().take(6).flat_map(str::split_whitespace)).join(" ");
+        // Only an outage may follow a table that answers the plan's question.
+        let rows = list(&run["by_setting"]["groups"]).len();
+        let lines = if first["kind"] == "outage" {
+            6 + rows + 1
+        } else {
+            6
+        };
+        let start = Vec::from_iter(
+            self.summary
+                .lines()
+                .take(lines)
+                .flat_map(str::split_whitespace),
+        )
+        .join(" ");
         let is_first = start.contains(&Vec::from_iter(effect.split_whitespace()).join(" "));
         self.require(
             is_first,

@@ -1,12 +1,9 @@
 //! Warns when runs may not be comparable: different plans, versions or machines, or unusable runs.
-//!
-//! Also reports lost, duplicated and reordered records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::compare::runs::{RunMetrics, Unit, VariantRuns};
+use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::compare::text::list_names;
-use crate::analyze::compare::values::value;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 use crate::ordering::CollectTree;
@@ -35,7 +32,7 @@ pub(super) fn is_usable(run: &RunMetrics) -> bool {
 
 /// All warnings, in a fixed order.
 pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
-    let mut warnings = alerts(variants);
+    let mut warnings = Vec::new();
     for setting in variants
         .iter()
         .flat_map(|variant| &variant.runs)
@@ -50,7 +47,7 @@ pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
         variants
             .iter()
             .filter(|variant| !variant.is_control)
-            .flat_map(runs),
+            .filter_map(excluded_runs),
     );
     warnings.extend(controls(variants));
     warnings.extend(plans(variants));
@@ -70,111 +67,34 @@ pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     warnings
 }
 
-/// The warnings that reports show before everything else. Empty exactly if no run counted a lost,
-/// duplicated or reordered record.
-///
-/// The findings lack the counts of controls and excluded runs, so reports receive these alerts
-/// separately.
-pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
-    let kinds = [
-        ("flow.missing", "missing from a flow's output"),
-        ("flow.duplicated", "duplicated in a flow's output"),
-        ("flow.out-of-order", "reordered in a flow's output"),
-        ("records.lost", "lost"),
-        ("records.duplicated", "duplicated"),
-        ("records.out-of-order", "reordered"),
-    ];
-    let mut alerts = Vec::from_iter(integrity(variants, "skipped", |run| {
-        Some(run.skipped as f64)
-    }));
-    for (metric, what) in kinds {
-        let count = |run: &RunMetrics| {
-            run.metrics
-                .iter()
-                .find(|found| found.name.metric == metric && found.name.group.is_none())?
-                .value
-        };
-        alerts.extend(integrity(variants, what, count));
+fn excluded_runs(variant: &VariantRuns) -> Option<String> {
+    let excluded = Vec::from_iter(variant.runs.iter().filter(|run| !is_usable(run)));
+    if excluded.is_empty() {
+        return None;
     }
-    alerts
-}
-
-/// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of
-/// them.
-fn integrity(
-    variants: &[VariantRuns],
-    what: &str,
-    count: impl Fn(&RunMetrics) -> Option<f64>,
-) -> Option<String> {
-    let of_variant = |variant: &VariantRuns| {
-        let counts: Vec<f64> = variant
-            .runs
-            .iter()
-            .filter_map(&count)
-            .filter(|count| *count > 0.0)
-            .collect();
-        let total = value(Unit::Count, counts.iter().sum());
-        let runs = if variant.is_control {
-            "controls"
-        } else {
-            "runs"
-        };
-        (!counts.is_empty()).then(|| {
-            format!(
-                "{total} in variant {} ({} of {} {runs})",
-                variant.name,
-                counts.len(),
-                variant.runs.len()
-            )
-        })
-    };
-    let affected: Vec<String> = variants.iter().filter_map(of_variant).collect();
-    (!affected.is_empty()).then(|| format!("Records {what}: {}", affected.join("; ")))
-}
-
-fn runs(variant: &VariantRuns) -> Vec<String> {
     let count = |predicate: &dyn Fn(&RunMetrics) -> bool| {
-        variant.runs.iter().filter(|run| predicate(run)).count()
+        excluded.iter().filter(|run| predicate(run)).count()
     };
     let with =
         |verdict: Verdict| count(&|run| run.verdict == verdict && !run.has_sound_measurements());
-    let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
     let unknown = with(Verdict::Unknown);
     let interrupted = with(Verdict::Interrupted);
-    let excluded = count(&|run| !is_usable(run));
-    let failed = used_with(Verdict::Fail);
-    let hanging = used_with(Verdict::Hang);
-    let all = variant.runs.len();
-    let name = &variant.name;
-    let mut warnings = Vec::new();
-    if excluded > 0 {
-        let unapplied = count(&|run| run.is_variant_unapplied && run.has_sound_measurements());
-        let unconfirmed = excluded - unknown - interrupted - unapplied;
-        let why = list_counts(&[
-            (unknown, "UNKNOWN"),
-            (interrupted, "INTERRUPTED"),
-            (unconfirmed, "with an unconfirmed step"),
-            (unapplied, "without the variant's value"),
-        ]);
-        let names: Vec<&str> = variant
-            .runs
-            .iter()
-            .filter(|run| !is_usable(run))
-            .map(|run| run.name.as_str())
-            .collect();
-        warnings.push(format!(
-            "{excluded} of {all} runs of {name} are excluded: {why} ({})",
-            list_names(&names)
-        ));
-    }
-    if failed + hanging > 0 {
-        let why = list_counts(&[(failed, "FAIL"), (hanging, "HANG")]);
-        warnings.push(format!(
-            "{} of {all} runs of {name} did not pass but are included: {why}",
-            failed + hanging
-        ));
-    }
-    warnings
+    let unapplied = count(&|run| run.is_variant_unapplied && run.has_sound_measurements());
+    let unconfirmed = excluded.len() - unknown - interrupted - unapplied;
+    let why = list_counts(&[
+        (unknown, "UNKNOWN"),
+        (interrupted, "INTERRUPTED"),
+        (unconfirmed, "with an unconfirmed step"),
+        (unapplied, "without the variant's value"),
+    ]);
+    let names = Vec::from_iter(excluded.iter().map(|run| &run.name));
+    Some(format!(
+        "{} of {} runs of {} are excluded: {why} ({})",
+        excluded.len(),
+        variant.runs.len(),
+        variant.name,
+        list_names(&names)
+    ))
 }
 
 /// `2 UNKNOWN and 1 INTERRUPTED`, omitting zero counts.

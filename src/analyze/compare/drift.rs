@@ -6,7 +6,7 @@
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::metrics::UsableVariant;
-use crate::analyze::compare::results::{Drift, DriftFinding, MetricFinding};
+use crate::analyze::compare::results::{Drift, DriftFinding, Judgement, MetricFinding};
 use crate::analyze::compare::runs::MetricName;
 use crate::analyze::compare::sample::{Sample, float, mean, variance_floor};
 use crate::analyze::compare::student::two_sided_p;
@@ -55,6 +55,21 @@ pub(super) fn drift(
         }));
     }
     all
+}
+
+/// Whether the drift is as large as a significant difference in its metric, and so could explain
+/// it.
+pub(super) fn can_change_answer(drift: &DriftFinding, metrics: &[MetricFinding]) -> bool {
+    let size = match drift.seen {
+        Drift::Control { value, mean, .. } => value - mean,
+        Drift::Trend { change } | Drift::TrendOfVariant { change, .. } => change,
+    };
+    metrics
+        .iter()
+        .filter(|metric| metric.name == drift.name)
+        .flat_map(|metric| &metric.differences)
+        .filter(|found| found.judgement == Judgement::Difference)
+        .any(|found| found.difference.is_some_and(|by| by.abs() <= size.abs()))
 }
 
 struct DriftTest<'a> {

@@ -31,8 +31,10 @@ pub(crate) mod direction;
 mod drift;
 mod duplicates;
 pub(crate) mod gate;
+pub(crate) mod harm;
 mod metrics;
 mod multiplicity;
+pub(crate) mod pace;
 mod permutation;
 pub(crate) mod refresh;
 pub(crate) mod results;
@@ -46,7 +48,6 @@ mod welch;
 
 use std::collections::BTreeMap;
 
-pub(crate) use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{exclusion_reason, is_usable};
 use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::multiplicity::power_penalty;
@@ -136,6 +137,7 @@ pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonF
     warnings.extend(
         drift
             .iter()
+            .filter(|drift| drift::can_change_answer(drift, &metrics))
             .map(|drift| text::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)),
     );
     let mut found = ComparisonFindings {
@@ -147,6 +149,7 @@ pub(crate) fn compare(variants: &[VariantRuns], options: Options) -> ComparisonF
         deals: permutations,
         runs_suggested: suggested_runs(basis, &metrics),
         variants: findings,
+        harms: harm::findings(variants),
         runs: runs(variants),
         is_interleaved,
         drift,
@@ -245,7 +248,19 @@ fn variant_finding((variant, used): (&VariantRuns, &UsableVariant<'_>)) -> Varia
         left_out: variant.runs.iter().filter_map(unused).collect(),
         verdicts,
         latencies: latencies(&used.runs),
+        outages_ms: outages_ms(&used.runs),
     }
+}
+
+/// The median outage of each incident.
+fn outages_ms(runs: &[&RunMetrics]) -> Vec<f64> {
+    let of_incident = |position: usize| {
+        let known = runs.iter().filter_map(|run| run.outages_ms.get(position));
+        let mut values = Vec::from_iter(known.copied());
+        values.sort_by(f64::total_cmp);
+        median(&values)
+    };
+    (0..).map_while(of_incident).collect()
 }
 
 fn runs(variants: &[VariantRuns]) -> Vec<RunFinding> {

@@ -39,16 +39,15 @@ const IN_PHASE: f64 = 0.25;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Schedule {
     groups: Vec<RefreshGroup>,
-    warmup: f64,
     steady: f64,
     recovery: f64,
     has_steps: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct RefreshGroup {
-    clients: f64,
-    period: f64,
+pub(in crate::analyze) struct RefreshGroup {
+    pub(in crate::analyze) clients: f64,
+    pub(in crate::analyze) period: f64,
     /// Deviation of the refreshes from even spacing, as a fraction of the period: 0 is even, nearly
     /// 1 is simultaneous.
     bunching: f64,
@@ -57,7 +56,7 @@ struct RefreshGroup {
 
 impl RefreshGroup {
     /// `None` if the group does not refresh periodically.
-    fn of(group: &ProducerSpec, warmup: f64) -> Option<Self> {
+    pub(in crate::analyze) fn of(group: &ProducerSpec, warmup: f64) -> Option<Self> {
         let setting = |key: &str| group.config.get(key)?.trim().parse::<f64>().ok();
         let age_ms = setting("topic.metadata.refresh.interval.ms")
             .or_else(|| setting("metadata.max.age.ms"))
@@ -95,7 +94,7 @@ impl RefreshGroup {
     }
 
     /// The shortest baseline that measures the group's rate.
-    fn window_needed(&self) -> f64 {
+    pub(in crate::analyze) fn window_needed(&self) -> f64 {
         let error = if self.starts_in_warmup {
             self.bunching + 1.0 / self.clients
         } else {
@@ -116,7 +115,6 @@ impl Schedule {
                 .iter()
                 .filter_map(|group| RefreshGroup::of(group, warmup))
                 .collect(),
-            warmup,
             steady,
             recovery,
             has_steps: !plan.steps.is_empty(),
@@ -150,8 +148,7 @@ fn whole_seconds(seconds: f64) -> f64 {
     (seconds - 1e-6).ceil()
 }
 
-/// What to change in the plans. A period that is the same in every variant and outlasts the phases
-/// cannot affect the comparison.
+/// What to change in the plans. A period that is the same in every variant affects them all alike.
 pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
     let varies = |at: usize, group: &RefreshGroup| {
         schedules.iter().any(|other| {
@@ -161,22 +158,19 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
                 .is_some_and(|period| period.total_cmp(&group.period).is_ne())
         })
     };
-    let all = schedules.iter().flat_map(|plan| {
-        plan.groups
-            .iter()
-            .enumerate()
-            .map(move |(at, group)| (plan, group, varies(at, group)))
-    });
-    let relevant: Vec<_> = all
-        .filter(|(plan, group, varies)| {
-            *varies || group.period < plan.warmup + plan.steady + plan.recovery
-        })
-        .collect();
+    let mut relevant = Vec::new();
+    for plan in schedules {
+        for (at, group) in plan.groups.iter().enumerate() {
+            if varies(at, group) {
+                relevant.push((plan, group));
+            }
+        }
+    }
     let longest = |of: fn(&RefreshGroup) -> f64| {
         whole_seconds(
             relevant
                 .iter()
-                .map(|(_, group, _)| of(group))
+                .map(|(_, group)| of(group))
                 .fold(0.0, f64::max),
         )
     };
@@ -184,7 +178,7 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
     let mut warnings = Vec::new();
     if relevant
         .iter()
-        .any(|(plan, group, _)| plan.steady < group.window_needed())
+        .any(|(plan, group)| plan.steady < group.window_needed())
     {
         let needed = longest(RefreshGroup::window_needed);
         let spread = longest(|group| WINDOW_FACTOR * group.period / group.clients);
@@ -198,10 +192,7 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
              Metadata rate. Set phases.steady to at least {needed}s{with_ramp}"
         ));
     }
-    if relevant
-        .iter()
-        .any(|(_, group, _)| group.bunching > IN_PHASE)
-    {
+    if relevant.iter().any(|(_, group)| group.bunching > IN_PHASE) {
         warnings.push(format!(
             "clients refresh metadata in step, which biases rates and the time to see a change. \
              Set each group's ramp to its max.age (--along) and phases.warmup to at least \
@@ -210,7 +201,7 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
     }
     if relevant
         .iter()
-        .any(|(plan, group, varies)| *varies && plan.has_steps && plan.recovery <= group.period)
+        .any(|(plan, group)| plan.has_steps && plan.recovery <= group.period)
     {
         warnings.push(format!(
             "the recovery window is too short for metadata.max.age.ms: a run can end before \

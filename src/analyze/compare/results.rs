@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::analyze::compare::harm::HarmFinding;
 use crate::analyze::compare::runs::MetricName;
 use crate::analyze::findings::Verdict;
 use crate::model::Unit;
@@ -32,6 +33,8 @@ pub(crate) struct ComparisonFindings {
     /// The variants in order, baseline first, without controls.
     #[serde(rename = "cells")]
     pub(crate) variants: Vec<VariantFinding>,
+    /// Each kind of harm that any run had, the worst first.
+    pub(crate) harms: Vec<HarmFinding>,
     /// All runs, in the order in which they ran.
     pub(crate) runs: Vec<RunFinding>,
     /// Whether the variants' runs alternate, so that machine drift affects them all equally.
@@ -68,9 +71,45 @@ impl ComparisonFindings {
         varied.map(|(key, _)| key.as_str()).collect()
     }
 
-    /// Whether any variant has a usable run.
-    pub(crate) fn has_usable_runs(&self) -> bool {
-        self.variants.iter().any(|variant| variant.runs > 0)
+    /// The runs of a variant, with its controls.
+    pub(crate) fn runs_of<'a>(
+        &'a self,
+        variant: &'a VariantFinding,
+    ) -> impl Iterator<Item = &'a RunFinding> {
+        self.runs.iter().filter(|run| run.variant == variant.name)
+    }
+
+    /// PASS if all usable runs passed, and FAIL if one of them failed or hung.
+    pub(crate) fn verdict_of(&self, variant: &VariantFinding) -> Verdict {
+        let usable = self.runs_of(variant).filter(|run| run.left_out.is_none());
+        let verdicts = Vec::from_iter(usable.map(|run| run.verdict));
+        if verdicts.contains(&Verdict::Fail) || verdicts.contains(&Verdict::Hang) {
+            Verdict::Fail
+        } else if variant.runs == 0 || verdicts.contains(&Verdict::Unknown) {
+            Verdict::Unknown
+        } else {
+            Verdict::Pass
+        }
+    }
+
+    /// The verdict that all variants have.
+    pub(crate) fn common_verdict(&self) -> Option<Verdict> {
+        let mut verdicts = self.variants.iter().map(|variant| self.verdict_of(variant));
+        let first = verdicts.next()?;
+        verdicts.all(|verdict| verdict == first).then_some(first)
+    }
+
+    /// PASS if any variant passed, and otherwise FAIL if any failed.
+    pub(crate) fn best_verdict(&self) -> Verdict {
+        let is_found = |verdict: &Verdict| {
+            self.variants
+                .iter()
+                .any(|variant| self.verdict_of(variant) == *verdict)
+        };
+        [Verdict::Pass, Verdict::Fail]
+            .into_iter()
+            .find(is_found)
+            .unwrap_or(Verdict::Unknown)
     }
 }
 
@@ -131,6 +170,9 @@ pub(crate) struct VariantFinding {
     pub(crate) verdicts: BTreeMap<String, usize>,
     /// Latency by percentile: the median over its runs.
     pub(crate) latencies: Vec<VariantLatency>,
+    /// The longest outage of each incident: the median over its runs.
+    #[serde(skip)]
+    pub(crate) outages_ms: Vec<f64>,
 }
 
 /// A run whose metrics cannot be trusted.

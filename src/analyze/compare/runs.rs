@@ -9,6 +9,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::analyze::compare::harm::RunHarm;
 use crate::analyze::findings::Verdict;
 pub(crate) use crate::model::Unit;
 use crate::record::unapplied::Unapplied;
@@ -59,10 +60,11 @@ pub(crate) struct RunMetrics {
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_only_audit: bool,
-    /// The records that its groups and applications have provably skipped. For an application, the
-    /// metric is often unknown.
     #[serde(skip)]
-    pub(crate) skipped: u64,
+    pub(crate) harm: RunHarm,
+    /// The longest outage of each incident.
+    #[serde(skip)]
+    pub(crate) outages_ms: Vec<f64>,
     /// Every metric, most important first. Names are unique.
     #[serde(rename = "figures")]
     pub(crate) metrics: Vec<RunMetric>,
@@ -204,7 +206,8 @@ impl RunMetrics {
             unapplied: Vec::new(),
             is_variant_unapplied: false,
             lacks_only_audit: false,
-            skipped: 0,
+            harm: RunHarm::default(),
+            outages_ms: Vec::new(),
             metrics,
             series: Vec::new(),
             latencies: Vec::new(),

@@ -209,4 +209,7 @@ pub(crate) struct Advice {
     pub(crate) trade_off: String,
     /// A shell command that measures the change. `None` if the plan cannot vary the setting.
     pub(crate) command: Option<String>,
+    /// About how long the command takes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) command_seconds: Option<u64>,
 }

@@ -311,7 +311,7 @@ fn advice_has_the_value_of_the_run_and_quotes_the_path() {
     let stream = planned(killed(), &PLAN.replace("\" = 3", "\" = 2"))
         .started(|run| "it's $(x).toml".clone_into(&mut run.plan_path));
     let advice = incidents(stream).remove(0).advice.remove(0);
-    let command = r#"chaos compare 'it'\''s $(x).toml' --vary 'cluster.config."broker.session.timeout.ms"=7000,3500' --along 'cluster.config."broker.heartbeat.interval.ms"=2000,875'"#;
+    let command = r"chaos compare 'it'\''s $(x).toml' --vary broker.session.timeout.ms=7000,3500 --along broker.heartbeat.interval.ms=2000,875 --repeat 1";
     assert_eq!(
         (advice.value.as_deref(), advice.command.as_deref()),
         (Some("7000"), Some(command))

@@ -17,6 +17,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 pub(crate) use self::model::{Key, Kind, Problem, ProblemObservation, harmed_records};
+pub(super) use self::records::uncounted;
 use super::Analysis;
 use super::findings::Findings;
 use super::verdict::{Class, Damage, Reason};

@@ -56,6 +56,30 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
     problems
 }
 
+/// The counts for which the absence of a problem does not mean 0.
+pub(in crate::analyze) fn uncounted(analysis: &Analysis, findings: &Findings) -> Vec<Key> {
+    let mut keys = Vec::new();
+    for flow in &findings.flows {
+        for (kind, count) in [
+            (FindingKind::Missing, flow.counts.missing),
+            (FindingKind::Duplicated, flow.counts.duplicated),
+            (FindingKind::OutOfOrder, flow.counts.out_of_order),
+        ] {
+            if count.is_none() {
+                keys.push(Key::Flow(flow.name.clone(), kind));
+            }
+        }
+    }
+    for client in findings.clients() {
+        for (metric, count) in counts(client, analysis, findings) {
+            if !count.is_exact {
+                keys.push(Key::Records(metric, client.to_owned()));
+            }
+        }
+    }
+    keys
+}
+
 /// What the audit, the wire and the client itself show of its records.
 fn counts(client: &str, analysis: &Analysis, findings: &Findings) -> Vec<(MetricId, Count)> {
     let app = findings

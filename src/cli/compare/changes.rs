@@ -23,10 +23,10 @@ impl Args for Changes {
                 .action(ArgAction::Append)
         };
         command
-            .arg(
-                option(VARY)
-                    .help("A plan key and its values; if repeated, every combination is a variant"),
-            )
+            .arg(option(VARY).help(
+                "A Kafka property or plan key, and its values; if repeated, every combination is \
+                 a variant",
+            ))
             .arg(
                 option(ALONG)
                     .help("A plan key whose values pair up with those of the preceding --vary"),

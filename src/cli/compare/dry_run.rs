@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use crate::analyze::compare::pace::{Pace, describe_time};
 use crate::analyze::compare::refresh::{self, Schedule};
 use crate::analyze::compare::{runs_min, runs_needed};
 use crate::digits::counted;
 use crate::plan::vary::Variant;
-use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, describe_time};
+use crate::run::compare::{Manifest, Role, RunEntry, State};
 
 /// The number of primary metrics in a typical plan.
 const MAIN_METRICS: f64 = 15.0;
@@ -50,11 +51,11 @@ pub(super) fn text(
     };
     let mut lines = vec![
         format!(
-            "{}: {} x {} runs{controls} = {} runs{}, about {}",
+            "{}: {} x {}{controls} = {}{}, about {}",
             manifest.plan,
             counted(variants.len(), "variant"),
-            manifest.repeats,
-            manifest.runs.len(),
+            counted(manifest.repeats as usize, "run"),
+            counted(manifest.runs.len(), "run"),
             progress(states, remaining.len(), again),
             describe_time(time)
         ),
@@ -170,8 +171,8 @@ fn advice(repeats: u32, variants: usize) -> Option<String> {
     let needed = runs_needed(hypotheses, pairs);
     let is_few = usize::try_from(repeats).is_ok_and(|repeats| repeats < needed);
     let text = format!(
-        "\nEstablishing any difference takes {} runs per variant; one of two standard deviations, \
-         about {needed}.",
+        "\nCounts and verdicts need one run. Establishing a difference in a measurement takes {} \
+         runs per variant; one of two standard deviations, about {needed}.",
         runs_min(pairs)
     );
     is_few.then_some(text)
@@ -230,8 +231,8 @@ mod tests {
         }
         assert_eq!(lines[11..13], ["  control   1", ""]);
         assert!(lines[13].starts_with(
-            "Establishing any difference takes 5 runs per variant; one of two standard \
-             deviations, about "
+            "Counts and verdicts need one run. Establishing a difference in a measurement takes 5 \
+             runs per variant; one of two standard deviations, about "
         ));
     }
 

@@ -38,11 +38,11 @@ use crate::worker::Workers;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
+  chaos compare rolling-restart --vary broker.session.timeout.ms=9000,4500 --repeat 1
+  chaos compare service.toml --vary apps.billing.env.RESET=latest,earliest --repeat 1 --allow-exec
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0 --dry-run
-  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' \
-                        --repeat 7
-  chaos compare partition-expansion --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' \
-                        --along phases.recovery=12s,70s
+  chaos compare partition-expansion --vary metadata.max.age.ms=2s,60s --along \
+                        phases.recovery=12s,70s
   chaos compare --resume results/2026-11-29T21-48-16Z-compare-refresh-rate --again
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
   chaos compare results/before results/after
@@ -50,9 +50,9 @@ Examples:
 
 Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume \
                         continues.
-Exit codes: 0 compared, whatever the result; 1 aborted, or worse than --baseline; 2 invalid \
-                        arguments; 3 environment
-error; 4 no usable run; 130 interrupted.")]
+Exit codes: 0 a variant passed; 1 none passed, aborted, or worse than --baseline; 2 invalid \
+                        arguments;
+3 environment error; 4 no variant has a known verdict; 130 interrupted.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "variants"])]
@@ -62,7 +62,7 @@ pub(super) struct Arguments {
     /// Override a key of the plan in every variant, such as phases.steady=30s; repeat for more
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
-    /// Runs per variant, excluding control runs [default: 6]
+    /// Runs per variant; 1 is enough for counts and verdicts, and has no control runs [default: 6]
     #[arg(long, value_name = "N", value_parser = count::between(1, REPEATS_MAX))]
     repeat: Option<u32>,
     /// Seed for the run order [default: the plan's seed]
@@ -234,11 +234,12 @@ async fn run_plan(
         super::plan::print_notes(&loaded.warnings);
     }
     let source = loaded.plan.source;
+    let given = vary::with_full_paths(&source.text, &arguments.changes.0)?;
     let has_version = set.iter().any(|path| path == "cluster.kafka");
     let changes = if has_version {
-        arguments.changes.0.clone()
+        given.clone()
     } else {
-        arguments.kafka.with(&arguments.changes.0)?
+        arguments.kafka.with(&given)?
     };
     let varies_cluster = |change: &&Change| {
         let (Change::Vary(text) | Change::Along(text)) = change;
@@ -246,7 +247,7 @@ async fn run_plan(
             ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\'']))
         })
     };
-    if let Some(change) = arguments.changes.0.iter().find(varies_cluster)
+    if let Some(change) = given.iter().find(varies_cluster)
         && existing.is_some()
     {
         return Err(UsageError(format!(

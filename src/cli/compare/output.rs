@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::analyze::compare::results::ComparisonFindings;
 use crate::analyze::compare::runs::{RunMetric, VariantRuns};
-use crate::analyze::compare::{Options, alerts, compare, refresh};
+use crate::analyze::compare::{Options, compare, refresh};
 use crate::cli::Exit;
 use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page};
 use crate::report::compare::{csv, json, markdown, screen, text};
@@ -47,8 +47,8 @@ pub(super) enum Destination<'a> {
     Rewrite(&'a Path),
 }
 
-/// Compares the variants, writes the files and prints the table. Returns `Exit::Unknown` if no run
-/// is usable.
+/// Compares the variants, writes the files and prints the table. The exit code is that of the best
+/// variant.
 pub(super) fn print_report(
     variants: &[VariantRuns],
     options: OutputOptions<'_>,
@@ -77,11 +77,9 @@ pub(super) fn print_report(
     };
     let report = match options.format {
         Format::Json => json::compare_json(&findings)?,
-        Format::Markdown => markdown::render(&findings, &alerts(variants), options.details),
-        Format::Text if options.details => {
-            text::render(&findings, &alerts(variants), options.colours)
-        }
-        Format::Text => screen::render(&findings, &alerts(variants), options.colours),
+        Format::Markdown => markdown::render(&findings, options.details),
+        Format::Text if options.details => text::render(&findings, options.colours),
+        Format::Text => screen::render(&findings, options.colours),
     };
     write!(out, "{report}")?;
     if let Some(folder) = written
@@ -89,11 +87,7 @@ pub(super) fn print_report(
     {
         writeln!(out, "Report: {}", folder.join(COMPARE).display())?;
     }
-    Ok(if findings.has_usable_runs() {
-        Exit::Success
-    } else {
-        Exit::Unknown
-    })
+    Ok(Exit::from(findings.best_verdict()))
 }
 
 /// For each variant with failed or indeterminate records, the errors of its first such run.
@@ -153,7 +147,6 @@ fn write_files(
                     plan,
                     runs,
                 },
-                &alerts(variants),
                 &load_tests(variants, options.runs),
             )?,
         ),

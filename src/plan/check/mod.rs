@@ -241,7 +241,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         node_map,
         watch,
         source,
-        own_directory: None,
+        own_directory: root.text("directory").map(|path| path.value.into()),
     };
     consumers::complete(&mut plan, &producer_fields, &consumer_fields);
     apps::add_existing_topics(&mut plan, &app_fields);

@@ -88,6 +88,17 @@ pub(in super::super) static PLAN: Table = Table {
              clients.",
         ),
         key(
+            "directory",
+            Kind::Text {
+                what: "a path in quotes",
+                pattern: "",
+            },
+            Optional,
+            "directory = \"../..\"",
+            "Where the plan's relative paths start, itself relative to the plan's file. The \
+             default is the directory of that file.",
+        ),
+        key(
             "namespace",
             Kind::Text {
                 what: "a prefix in quotes",

@@ -8,6 +8,8 @@
 //! Pure. Each variant (a "cell" in stored results) is a complete plan, whose text is stored with
 //! its runs.
 
+mod differences;
+mod names;
 mod patch;
 mod path;
 mod set;
@@ -18,10 +20,13 @@ use std::fmt;
 
 use toml_edit::DocumentMut;
 
+pub(crate) use self::differences::{UNSET, differences};
+pub(crate) use self::names::shortest_path;
 use self::patch::Aliases;
 use self::path::KeyPath;
 pub(crate) use self::set::set;
 use self::value::KeyValue;
+use super::sections::PLAN;
 use super::{Parsed, Problems};
 use crate::masking;
 use crate::model::secret;
@@ -72,8 +77,7 @@ pub struct Variant {
 pub enum VaryError {
     /// An argument is malformed.
     #[error(
-        "{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary \
-         'producers.*.config.\"metadata.max.age.ms\"=5s,60s'"
+        "{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary metadata.max.age.ms=5s,60s"
     )]
     Unreadable {
         /// The argument.
@@ -148,6 +152,33 @@ struct Varied {
 /// Keys that change together: one `--vary` key and its `--along` keys.
 #[derive(Debug)]
 struct Axis(Vec<Varied>);
+
+/// The changes with a full path in place of each property's own name. [`variants`] reports any
+/// other mistake in them.
+pub(crate) fn with_full_paths(text: &str, changes: &[Change]) -> Result<Vec<Change>, VaryError> {
+    let plan = text.parse().unwrap_or_default();
+    let mut changes = changes.to_vec();
+    for change in &mut changes {
+        let shown = change.to_string();
+        let (Change::Vary(argument) | Change::Along(argument)) = change;
+        *argument = with_full_path(&plan, argument)
+            .map_err(|why| VaryError::Unfit { change: shown, why })?;
+    }
+    Ok(changes)
+}
+
+fn with_full_path(plan: &toml::Table, argument: &str) -> Result<String, String> {
+    let parsed = split(argument).and_then(|(path, values)| Some((path::read(path).ok()?, values)));
+    let Some((path, values)) = parsed else {
+        return Ok(argument.to_owned());
+    };
+    let full = names::full_path(plan, path.clone())?;
+    Ok(if full == path {
+        argument.to_owned()
+    } else {
+        format!("{full}={values}")
+    })
+}
 
 /// Every combination of values as a plan of its own. The last key of the command line changes
 /// fastest.
@@ -310,9 +341,13 @@ fn masked(text: &str) -> Option<String> {
         return Some(secret::mask_text(text)).filter(|masked| masked != text);
     };
     // The rest of the path can contain topic and group names, which say nothing about the value.
+    let starts_with_key = PLAN
+        .key(path.split('.').next().unwrap_or(path).trim())
+        .is_some();
+    let own_name = if starts_with_key { "" } else { path };
     let property = path
         .split_once(".config.")
-        .map_or("", |(_, property)| property);
+        .map_or(own_name, |(_, property)| property);
     let is_secret = masking::names::has_secret_ending(path) || secret::is_secret(property);
     let assignment = if is_secret {
         format!("password={values}")

@@ -3,13 +3,12 @@
 use toml_edit::DocumentMut;
 
 use super::value::{self, KeyValue};
-use super::{VaryError, masked, patch, path, split};
+use super::{VaryError, masked, names, patch, path, split};
 use crate::plan::command::SET_MARK;
 
 /// The plan's text with the assignments applied in order, and the paths that they set.
 ///
-/// A comment at the end records each one as an argument of `--vary`, so that suggested comparisons
-/// can repeat it.
+/// A comment at the end records each one, so that suggested comparisons can repeat it.
 pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<String>), VaryError> {
     let unparsed = |error: toml_edit::TomlError| VaryError::Nowhere {
         misses: vec![format!("cannot edit the plan: {}", error.message())],
@@ -25,7 +24,7 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
         };
         let malformed = |why: &str| {
             rejected(&format!(
-                "{why}\n  write PATH=VALUE, for example --set producers.*.config.linger.ms=20"
+                "{why}\n  write PATH=VALUE, for example --set linger.ms=20"
             ))
         };
         if hidden.is_some() {
@@ -42,6 +41,8 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
         let (path, value) =
             split(assignment).ok_or_else(|| malformed("missing `=` after the path"))?;
         let path = path::read(path).map_err(malformed)?;
+        let plan = document.to_string().parse().unwrap_or_default();
+        let path = names::full_path(&plan, path).map_err(|why| rejected(&why))?;
         let value = value.trim();
         // Unlike in `--vary`, a comma is part of the value, and the value may be empty.
         let is_single = value::list(value).is_some_and(|values| values.len() == 1);

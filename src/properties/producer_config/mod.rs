@@ -120,6 +120,11 @@ pub(crate) fn setting(name: &str) -> Option<&'static Setting> {
         .and_then(|index| keys::SETTINGS.get(index))
 }
 
+/// Whether the Java producer or librdkafka has a property of this name.
+pub(crate) fn exists(name: &str) -> bool {
+    setting(name).is_some() || librdkafka_names::all().any(|known| known == name)
+}
+
 /// The level of support for the property with this name.
 pub(crate) fn classify(name: &str) -> Support {
     setting(name).map_or(Support::Unknown, |setting| setting.support)

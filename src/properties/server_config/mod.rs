@@ -125,6 +125,14 @@ fn series(version: &str) -> Vec<u32> {
         .collect()
 }
 
+/// The properties of any release. A name can be repeated.
+pub(crate) fn names(scope: Scope) -> impl Iterator<Item = &'static str> {
+    CATALOG
+        .iter()
+        .filter(move |row| row.scope == scope)
+        .map(|row| row.name)
+}
+
 fn rows(scope: Scope, name: &str) -> impl Iterator<Item = &'static CatalogRow> {
     CATALOG
         .iter()

@@ -8,6 +8,7 @@ use crate::analyze::bench::{BenchRun, Goal};
 use crate::digits::{grouped, span_us};
 use crate::report::headline::HeadlineRow;
 use crate::report::html::frame::static_page;
+use crate::report::html::head::warning_count;
 use crate::report::html::plot::{Line, Scale, Stroke, plot};
 use crate::report::html::table::{TableAttrs, table};
 use crate::report::html::{about, load_test, overview, summary};
@@ -30,6 +31,7 @@ impl Report<'_> {
             }
             (load_test::limit(self.results.limit.as_ref()))
             @if let Some(advice) = self.workers_advice() { p { (advice) } }
+            (self.curves())
         };
         let main = self
             .bench
@@ -42,11 +44,13 @@ impl Report<'_> {
         };
         let warnings = [self.warnings, &self.first.warnings, &self.all_warnings()].concat();
         let header = html! {
-            h1 { (self.bench.plan) } p class="facts" { (self.first.cluster().unwrap_or_default()) }
+            h1 { (self.bench.plan) }
+            @if let Some(first) = self.rows().first() { p class="worst" { (first.text) } }
+            (warning_count(warnings.len()))
+            p class="facts" { (self.first.cluster().unwrap_or_default()) }
         };
         let sections = vec![
             ("overview", "Overview", overview),
-            ("curves", "Curves", self.curves()),
             (
                 "warnings",
                 "Warnings",

@@ -4,11 +4,13 @@
 
 use serde::Serialize;
 
+use super::overview::Overview;
 use crate::analyze::compare::refresh::LONG_RUN_RATE;
 use crate::analyze::compare::results::{ComparisonFindings, VariantMetric};
 
 #[derive(Debug, Serialize)]
 struct CompareFile<'a> {
+    answer: String,
     #[serde(flatten)]
     findings: &'a ComparisonFindings,
     curve: Vec<CurvePoint<'a>>,
@@ -42,6 +44,7 @@ pub(super) struct MedianEstimate {
 /// If serialization fails.
 pub(crate) fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
     Ok(serde_json::to_string_pretty(&CompareFile {
+        answer: Overview::of(findings).answer,
         findings,
         curve: curve(findings),
     })? + "\n")

@@ -6,22 +6,15 @@ use crate::analyze::compare::results::ComparisonFindings;
 use crate::report::markdown::{escape, table};
 
 /// The overview with every variant and warning; `details` appends the full tables.
-pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: bool) -> String {
-    let overview = Overview::of(findings, alerts);
+pub(crate) fn render(findings: &ComparisonFindings, details: bool) -> String {
+    let overview = Overview::of(findings);
     let paragraph = |text: &String| escape(text) + "\n";
-    let mut blocks = vec![format!("### {}\n", escape(&overview.headline()))];
-    blocks.extend(
-        overview
-            .alerts
-            .iter()
-            .map(|alert| format!("**{}**\n", escape(alert))),
-    );
-    blocks.extend(overview.audit().iter().map(paragraph));
+    let mut blocks = vec![format!("### {}\n", escape(&overview.answer))];
     blocks.extend(table(&overview.table(usize::MAX)));
-    blocks.push(paragraph(&overview.sentence));
+    blocks.extend(overview.audit().iter().map(paragraph));
     blocks.extend(overview.notes.iter().map(paragraph));
     blocks.extend(
-        overview
+        findings
             .warnings
             .iter()
             .map(|warning| format!("> **Warning:** {}.\n", escape(warning))),

@@ -1,13 +1,13 @@
-//! The default output of `chaos compare`: the overview, fitted to one screen whatever the number of
-//! variants and warnings.
+//! The default output of `chaos compare`: the overview, with as many variants and warnings as fit
+//! the screen.
 
 use std::cmp::Reverse;
 
-use console::{measure_text_width, truncate_str};
+use console::measure_text_width;
 
 use super::overview::Overview;
 use crate::analyze::compare::results::ComparisonFindings;
-use crate::digits::counted;
+use crate::digits::{counted, joined};
 use crate::ordering::Order;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -23,15 +23,14 @@ const TITLE_MAX: usize = 18;
 /// Maximum number of columns with named variants, and with numbered ones.
 const COLUMNS_MAX: [usize; 2] = [10, 3];
 
-/// At most 29 lines of 100 columns.
-pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
-    let overview = Overview::of(findings, alerts);
+pub(crate) fn render(findings: &ComparisonFindings, colour: bool) -> String {
+    let overview = Overview::of(findings);
     let style = Style { colour };
-    let mut lines = opening(findings, &overview, style);
+    let mut lines = opening(&overview, style);
     lines.push(String::new());
     let mut omitted = 0;
-    for warning in &overview.warnings {
-        let warning = paragraph(&format!("Warning: {warning}."), 3);
+    for warning in &findings.warnings {
+        let warning = wrapped(&format!("Warning: {warning}."), WIDTH);
         if lines.len() + warning.len() < HEIGHT {
             lines.extend(warning.iter().map(|line| style.warning(line)));
         } else {
@@ -47,51 +46,32 @@ pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], colour: b
     lines.join("\n") + "\n"
 }
 
-/// Everything above the warnings; at most 27 lines.
-pub(super) fn opening(
-    findings: &ComparisonFindings,
-    overview: &Overview<'_>,
-    style: Style,
-) -> Vec<String> {
-    let mut lines: Vec<String> = paragraph(&overview.headline(), 2)
-        .iter()
-        .map(|line| style.heading(line))
-        .collect();
-    lines.extend(
-        overview
-            .alerts
-            .iter()
-            .flat_map(|alert| paragraph(alert, 4 / overview.alerts.len()))
-            .map(|line| style.warning(&line)),
-    );
-    lines.extend(overview.audit());
-    let table = table(findings, overview, style);
-    if !table.is_empty() {
-        lines.push(String::new());
-        lines.extend(table);
+/// Everything above the warnings.
+pub(super) fn opening(overview: &Overview<'_>, style: Style) -> Vec<String> {
+    let answer = wrapped(&overview.answer, WIDTH);
+    let mut lines = Vec::from_iter(answer.iter().map(|line| style.heading(line)));
+    let notes = joined(overview.audit().iter().chain(&overview.notes), " ");
+    let notes = Vec::from_iter(wrapped(&notes, WIDTH).iter().map(|line| style.faint(line)));
+    for paragraph in [table(overview, style), notes] {
+        if paragraph.iter().any(|line| !line.is_empty()) {
+            lines.push(String::new());
+            lines.extend(paragraph);
+        }
     }
-    lines.push(String::new());
-    lines.extend(paragraph(&overview.sentence, 4));
-    let lines_left = (HEIGHT - 2).saturating_sub(lines.len());
-    lines.extend(
-        paragraph(&overview.notes.join(" "), lines_left)
-            .iter()
-            .map(|line| style.faint(line)),
-    );
     lines
 }
 
 /// The baseline and as many variants as fit, preferring those that differ most.
-fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -> Vec<String> {
-    let variants = &findings.variants;
-    let is_numbered = variants.iter().any(|variant| {
-        measure_text_width(&variant.name) > TITLE_MAX || variant.name.contains(char::is_control)
-    });
+fn table(overview: &Overview<'_>, style: Style) -> Vec<String> {
+    let variants = &overview.titles;
+    let is_numbered = variants
+        .iter()
+        .any(|title| measure_text_width(title) > TITLE_MAX || title.contains(char::is_control));
     let title = |at: usize| {
         if is_numbered {
             format!("#{}", at + 1)
         } else {
-            variants[at].name.clone()
+            variants[at].clone()
         }
     };
     let table_of = |shown: &[usize]| {
@@ -121,7 +101,7 @@ fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -
         lines.extend(
             shown
                 .iter()
-                .flat_map(|at| paragraph(&format!("{} = {}", title(*at), variants[*at].name), 1)),
+                .flat_map(|at| wrapped(&format!("{} = {}", title(*at), variants[*at]), WIDTH)),
         );
     }
     if shown.len() < variants.len() {
@@ -131,17 +111,4 @@ fn table(findings: &ComparisonFindings, overview: &Overview<'_>, style: Style) -
         )));
     }
     lines
-}
-
-/// Wraps `text` into at most `height` lines, and marks what is cut off.
-fn paragraph(text: &str, height: usize) -> Vec<String> {
-    let mut lines = wrapped(text, WIDTH);
-    if lines.len() > height {
-        let rest = lines.split_off(height.saturating_sub(1));
-        lines.push(rest.join(" "));
-    }
-    lines
-        .iter()
-        .map(|line| truncate_str(line, WIDTH, "...").into_owned())
-        .collect()
 }

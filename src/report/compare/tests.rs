@@ -1,9 +1,11 @@
 //! Exact output for small synthetic comparisons.
 
 use super::{csv, json, markdown, screen, text};
+use crate::analyze::compare::harm::HarmKind;
 use crate::analyze::compare::results::{ComparisonFindings, Drift};
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics, Unit, VariantRuns};
-use crate::analyze::compare::{Options, alerts, compare};
+use crate::analyze::compare::{Options, compare};
+use crate::analyze::count::Count;
 use crate::analyze::findings::Verdict;
 
 fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunMetric {
@@ -78,13 +80,13 @@ pub(super) fn sample_findings(runs: u32) -> ComparisonFindings {
 
 #[test]
 fn the_page_shows_what_differs_and_what_does_not() {
-    let page = text::render(&sample_findings(8), &[], false);
+    let page = text::render(&sample_findings(8), false);
     assert_eq!(page, include_str!("sample.txt"));
 }
 
 #[test]
 fn the_page_reports_too_few_runs() {
-    let page = text::render(&sample_findings(3), &[], false);
+    let page = text::render(&sample_findings(3), false);
     assert!(page.contains("no, no overlap  5 runs"), "{page}");
     assert!(page.contains("of the mean, by Student's t"), "{page}");
 }
@@ -97,7 +99,7 @@ fn the_page_keeps_its_width_with_many_variants() {
         cell.name = format!("max-age={copy}00s");
         many.push(cell);
     }
-    let page = text::render(&compare(&many, Options::default()), &[], false);
+    let page = text::render(&compare(&many, Options::default()), false);
     let widest = page.lines().map(|line| line.chars().count()).max();
     assert!(
         widest.is_some_and(|widest| widest <= 140),
@@ -113,8 +115,8 @@ fn the_page_keeps_its_width_with_many_variants() {
 fn colour_is_only_where_it_is_allowed() {
     let findings = sample_findings(8);
     assert!(
-        !text::render(&findings, &[], false).contains('\u{1b}')
-            && text::render(&findings, &[], true).contains('\u{1b}')
+        !text::render(&findings, false).contains('\u{1b}')
+            && text::render(&findings, true).contains('\u{1b}')
     );
 }
 
@@ -158,7 +160,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
         run.metrics.push(alias);
     }
     let findings = compare(&variants, Options::default());
-    let page = text::render(&findings, &[], false);
+    let page = text::render(&findings, false);
     assert!(
         page.contains("outage.max (steps) has the same values as outage.max (kill)"),
         "{page}"
@@ -198,7 +200,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
 #[test]
 fn drift_is_a_column_of_every_table() {
     let mut findings = sample_findings(8);
-    assert!(!text::render(&findings, &[], false).contains("  drift"));
+    assert!(!text::render(&findings, false).contains("  drift"));
     findings.metrics[0].drift = vec![
         Drift::Trend { change: 300.0 },
         Drift::TrendOfVariant {
@@ -207,8 +209,8 @@ fn drift_is_a_column_of_every_table() {
         },
     ];
     assert!(
-        text::render(&findings, &[], false).contains("  drift\n")
-            && text::render(&findings, &[], false).contains("trend, trend-of-cell\n")
+        text::render(&findings, false).contains("  drift\n")
+            && text::render(&findings, false).contains("trend, trend-of-cell\n")
     );
     let variants = csv::compare_csv(&findings).unwrap();
     let differences = csv::differences_csv(&findings).unwrap();
@@ -280,7 +282,7 @@ fn the_same_findings_give_the_same_bytes() {
     let files = || {
         let findings = sample_findings(8);
         [
-            text::render(&findings, &[], true),
+            text::render(&findings, true),
             csv::compare_csv(&findings).unwrap(),
             csv::differences_csv(&findings).unwrap(),
             json::compare_json(&findings).unwrap(),
@@ -293,8 +295,8 @@ fn the_same_findings_give_the_same_bytes() {
 fn nothing_to_compare_gives_a_short_page_and_headers() {
     let findings = compare(&[], Options::default());
     assert_eq!(
-        text::render(&findings, &[], false),
-        "0 variants, 0 runs\n\nThere is nothing to compare.\n"
+        text::render(&findings, false),
+        "There is nothing to compare\n"
     );
     assert_eq!(
         [
@@ -323,11 +325,7 @@ fn add(
 
 /// The default output with single spaces, after checking that it fits.
 fn screen_of(variants: &[VariantRuns]) -> String {
-    let screen = screen::render(
-        &compare(variants, Options::default()),
-        &alerts(variants),
-        false,
-    );
+    let screen = screen::render(&compare(variants, Options::default()), false);
     assert!(
         screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100),
         "{screen}"
@@ -335,24 +333,33 @@ fn screen_of(variants: &[VariantRuns]) -> String {
     screen.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// Gives each run the harm that `count` returns for its variant and position. A loss fails it.
+fn harm(variants: &mut [VariantRuns], kind: HarmKind, count: impl Fn(usize, usize) -> Count) {
+    for (variant, runs) in variants.iter_mut().enumerate() {
+        for (at, run) in runs.runs.iter_mut().enumerate() {
+            let count = count(variant, at);
+            run.harm.add_sample(kind, count);
+            if count.at_least > 0 && kind <= HarmKind::Hangs {
+                run.verdict = Verdict::Fail;
+            }
+        }
+    }
+}
+
+fn assert_has(screen: &str, start: &str, parts: &[&str]) {
+    assert!(
+        screen.starts_with(&format!("metadata.max.age.ms: {start}")),
+        "{screen}"
+    );
+    for part in parts {
+        assert!(screen.contains(part), "{part} is not in {screen}");
+    }
+}
+
 #[test]
-fn too_few_runs_still_show_the_key_metrics() {
+fn too_few_runs_show_the_measurements_and_claim_no_difference() {
     for runs in [1, 3] {
         let mut variants = variants(runs);
-        add(
-            &mut variants,
-            "latency.p99",
-            "baseline",
-            Unit::Ms,
-            |_, at| Some(10.0 + f64::from(at)),
-        );
-        add(
-            &mut variants,
-            "records.failed",
-            "run",
-            Unit::Count,
-            |_, _| Some(0.0),
-        );
         add(
             &mut variants,
             "metadata-requests.total",
@@ -360,64 +367,103 @@ fn too_few_runs_still_show_the_key_metrics() {
             Unit::Count,
             |_, _| Some(7.0),
         );
-        let screen = screen_of(&variants);
-        for part in [
-            "longest outage 13.0 s",
-            "p99 latency",
-            "failed records 0 0",
-            "requests per run 7 7",
-            "Too few runs",
-            "(--repeat 5)",
-        ] {
-            assert!(screen.contains(part), "{part} is not in {screen}");
+        for (variant, outages_ms) in variants.iter_mut().zip([[12e3, 9e3], [11e3, 4e3]]) {
+            for run in &mut variant.runs {
+                run.outages_ms = outages_ms.to_vec();
+            }
         }
-        assert!(
-            !screen.contains("lower") && !screen.contains("higher"),
-            "{screen}"
+        let screen = screen_of(&variants);
+        assert_has(
+            &screen,
+            "every variant passed; the outages added up to 21.0 s with `5s` and 15.0 s with \
+             `600s`, in too few runs",
+            &[
+                "Longest outage 13.0 s",
+                "incident 2 9.00 s 4.00 s too few runs to tell",
+                "--repeat 5",
+            ],
         );
+        for absent in ["lower", "higher", "requests per run"] {
+            assert!(!screen.contains(absent), "{screen}");
+        }
     }
 }
 
 #[test]
-fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
-    let mut variants = variants(6);
-    assert!(screen_of(&variants).contains("unknown in 12 runs without a complete audit"));
-    add(
-        &mut variants,
-        "records.lost",
-        "run",
-        Unit::Count,
-        |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }),
+fn one_run_each_is_enough_for_a_count() {
+    let mut variants = variants(1);
+    harm(&mut variants, HarmKind::LoggedErrors, |_, _| {
+        Count::at_least(3)
+    });
+    harm(&mut variants, HarmKind::Skipped, |variant, _| {
+        Count::exactly([95, 0][variant])
+    });
+    assert_has(
+        &screen_of(&variants),
+        "with `5s`, `billing` skipped 95 records; with `600s`, it skipped none (one run each)",
+        &["Verdict FAIL PASS Skipped records 95 0 Logged errors at least 3 at least 3 Longest"],
     );
-    add(
-        &mut variants,
-        "records.duplicated",
-        "run",
-        Unit::Count,
-        |_, _| Some(0.0),
-    );
-    variants[1].runs[2].verdict = Verdict::Unknown;
-    let screen = screen_of(&variants);
-    assert!(
-        screen.starts_with(
-            "2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 \
-             runs) Median"
-        ),
-        "{screen}"
+    assert_eq!(
+        compare(&variants, Options::default()).best_verdict(),
+        Verdict::Pass
     );
 }
 
 #[test]
-fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
-    for lost in [0.0, 17.0] {
+fn harm_in_every_variant_is_the_answer_and_fails_the_comparison() {
+    let mut variants = variants(1);
+    harm(&mut variants, HarmKind::Lost, |variant, _| {
+        Count::exactly([94, 1][variant])
+    });
+    assert_has(
+        &screen_of(&variants),
+        "no variant avoids the harm: with `5s`, `billing` lost 94 records; with `600s`, it lost 1 \
+         record (",
+        &[],
+    );
+    assert_eq!(
+        compare(&variants, Options::default()).best_verdict(),
+        Verdict::Fail
+    );
+}
+
+#[test]
+fn a_variant_that_fails_in_another_way_is_not_shown_as_the_fix() {
+    let mut variants = variants(1);
+    harm(&mut variants, HarmKind::Lost, |variant, _| {
+        Count::exactly([9, 0][variant])
+    });
+    harm(&mut variants, HarmKind::Crashes, |variant, _| {
+        Count::exactly([0, 2][variant])
+    });
+    assert_has(
+        &screen_of(&variants),
+        "with `5s`, `billing` lost 9 records; with `600s`, it lost none; `600s` did not pass for \
+         another reason",
+        &["Crashes 0 2"],
+    );
+}
+
+#[test]
+fn an_unknown_count_is_not_the_absence_of_harm() {
+    let mut variants = variants(1);
+    harm(&mut variants, HarmKind::Failed, |variant, _| {
+        Count::at_least([12, 0][variant])
+    });
+    assert_has(
+        &screen_of(&variants),
+        "with `5s`, `billing` had at least 12 failed records; with `600s`, the count is unknown",
+        &["Failed records at least 12 unknown"],
+    );
+}
+
+#[test]
+fn a_loss_leads_even_if_only_an_excluded_run_or_a_control_had_it() {
+    for is_control in [false, true] {
         let mut variants = variants(6);
-        add(
-            &mut variants,
-            "records.lost",
-            "run",
-            Unit::Count,
-            |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }),
-        );
+        add(&mut variants, "records.lost", "run", Unit::Count, |_, _| {
+            Some(0.0)
+        });
         add(
             &mut variants,
             "records.duplicated",
@@ -425,51 +471,73 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
             Unit::Count,
             |_, _| Some(0.0),
         );
-        variants[1].runs[2].verdict = Verdict::Unknown;
-        let mut findings = compare(&variants, Options::default());
-        let mut alerts = alerts(&variants);
-        for warning in findings.warnings.iter_mut().chain(&mut alerts) {
-            *warning = warning.replace("Records lost", "Missing");
+        assert!(screen_of(&variants).contains("No records were lost"));
+        variants[0].runs[2]
+            .harm
+            .add_sample(HarmKind::Lost, Count::exactly(17));
+        if is_control {
+            let runs = vec![variants[0].runs.remove(2)];
+            variants.push(VariantRuns {
+                is_control,
+                runs,
+                ..variants[0].clone()
+            });
+        } else {
+            variants[0].runs[2].verdict = Verdict::Unknown;
         }
-        let screen = screen::render(&findings, &alerts, false);
-        assert_eq!(
-            screen.contains("No records were lost"),
-            lost == 0.0,
-            "{screen}"
+        let screen = screen_of(&variants);
+        assert_has(
+            &screen,
+            "with `5s`, `billing` lost 0 to 17 records (1 of 6 runs); with `600s`, it lost none",
+            &[],
         );
-        assert_eq!(
-            screen.contains("11 runs\nMissing: 17"),
-            lost > 0.0,
-            "{screen}"
-        );
+        assert!(!screen.contains("No records were lost"), "{screen}");
     }
 }
 
 #[test]
-fn skipped_records_lead_although_the_audit_found_no_loss() {
-    let mut variants = variants(6);
-    add(&mut variants, "records.lost", "run", Unit::Count, |_, _| {
-        Some(0.0)
-    });
-    add(
-        &mut variants,
-        "records.duplicated",
-        "run",
-        Unit::Count,
-        |_, _| Some(0.0),
+fn mild_harm_leads_only_if_it_separates_the_variants_and_nothing_else_does() {
+    let screen_with = |runs, count: fn(usize, usize) -> u64| {
+        let mut variants = variants(runs);
+        harm(&mut variants, HarmKind::Duplicated, |variant, at| {
+            Count::exactly(count(variant, at))
+        });
+        screen_of(&variants)
+    };
+    let separating = |variant, _| if variant == 0 { 4 } else { 0 };
+    assert_has(
+        &screen_with(2, separating),
+        "with `5s`, `billing` had 4 duplicated records",
+        &[],
     );
-    assert!(screen_of(&variants).contains("No records were lost"));
-    variants[1].runs[0].skipped = 95;
-    let screen = screen_of(&variants);
-    assert!(
-        screen.contains("12 runs Records skipped: 95 in variant 600s")
-            && !screen.contains("No records were lost"),
-        "{screen}"
+    assert_has(
+        &screen_with(8, separating),
+        "`600s` instead of `5s` lowers",
+        &["Duplicated records 4 0"],
+    );
+    let rare = |variant, at| u64::from((variant, at) == (0, 1));
+    assert_has(
+        &screen_with(2, rare),
+        "every variant passed",
+        &["0 to 1 (1 of 2 runs) 0"],
     );
 }
 
 #[test]
-fn a_flow_leads_and_an_unknown_count_clears_nothing() {
+fn equal_variants_show_no_difference() {
+    let mut variants = variants(8);
+    for at in 0..8 {
+        variants[1].runs[at].metrics = variants[0].runs[7 - at].metrics.clone();
+    }
+    assert_has(
+        &screen_of(&variants),
+        "every variant passed, and no measurement differs significantly (8 runs each)",
+        &[],
+    );
+}
+
+#[test]
+fn an_unknown_count_clears_nothing() {
     let screen_with = |metrics: &[(&str, [Option<f64>; 2])]| {
         let mut variants = variants(6);
         add(&mut variants, "records.lost", "run", Unit::Count, |_, _| {
@@ -483,23 +551,15 @@ fn a_flow_leads_and_an_unknown_count_clears_nothing() {
         screen_of(&variants)
     };
     let none = [Some(0.0); 2];
+    let half = [Some(0.0), None];
+    assert!(screen_of(&variants(6)).contains("unknown in 12 runs without a complete audit"));
     for (metrics, expected) in [
         (
-            &[
-                ("flow.missing", [Some(120.0), Some(0.0)]),
-                ("flow.duplicated", none),
-            ][..],
-            "12 runs Records missing from a flow's output: 720 in",
-        ),
-        (
-            &[
-                ("flow.missing", [Some(0.0), None]),
-                ("flow.duplicated", none),
-            ],
+            &[("flow.missing", half), ("flow.duplicated", none)][..],
             "Whether every input had an output is unknown in 6 runs.",
         ),
         (
-            &[("records.duplicated", [Some(0.0), None])],
+            &[("records.duplicated", half)],
             "Duplicates are unknown in 6 runs.",
         ),
     ] {
@@ -509,10 +569,8 @@ fn a_flow_leads_and_an_unknown_count_clears_nothing() {
             "{screen}"
         );
     }
-    assert!(
-        screen_with(&[("flow.missing", none), ("flow.duplicated", none)])
-            .contains("No records were lost")
-    );
+    let screen = screen_with(&[("flow.missing", none), ("flow.duplicated", none)]);
+    assert!(screen.contains("No records were lost"), "{screen}");
 }
 
 #[test]
@@ -541,7 +599,7 @@ fn lower_throughput_and_a_metric_without_a_label_are_costs() {
     );
     let screen = screen_of(&variants);
     let costs = "but lowers the throughput in records from 900/s to 500/s and raises the \
-                 blocked.memory from 5 ms to 405 ms.";
+                 blocked.memory from 5 ms to 405 ms;";
     assert!(
         screen.contains(costs) && screen.contains("new partitions 70 ms unknown not compared"),
         "{screen}"
@@ -549,47 +607,35 @@ fn lower_throughput_and_a_metric_without_a_label_are_costs() {
 }
 
 #[test]
-fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
-    for name in ["v".to_owned(), "long name ".repeat(30), "x".repeat(300)] {
-        let mut many = variants(7);
-        many.resize(14, many[1].clone());
-        for (at, cell) in many.iter_mut().enumerate() {
-            cell.name = format!("{name}{at}");
-            cell.settings = vec![(name.clone(), at.to_string())];
-            cell.runs[0].verdict = Verdict::Fail;
-        }
-        for metric in [
-            "records.lost",
-            "records.duplicated",
-            "records.out-of-order",
-            "records.failed",
-            "a.x",
-            "b.x",
-            "c.x",
-            "d.x",
-            "e.x",
-        ] {
-            add(&mut many, metric, "run", Unit::Count, |variant, _| {
-                Some(1e6 * f64::from(variant))
-            });
-        }
-        let screen = screen_of(&many);
-        for part in [
-            "Records reordered",
-            "*13,000,000",
-            "more variants.",
-            "more warnings.",
-        ] {
-            assert!(screen.contains(part), "{part} is not in {screen}");
-        }
+fn many_variants_differences_and_warnings_fit_the_screen() {
+    let mut many = variants(8);
+    many.resize(14, many[1].clone());
+    for (at, variant) in many.iter_mut().enumerate() {
+        variant.name = format!("v{at}");
+        variant.settings = vec![("metadata.max.age.ms".to_owned(), variant.name.clone())];
+        variant.runs[0].verdict = Verdict::Interrupted;
     }
+    for metric in ["a.x", "b.x", "c.x", "d.x", "e.x"] {
+        add(&mut many, metric, "run", Unit::Count, |variant, _| {
+            Some(1e6 * f64::from(variant))
+        });
+    }
+    harm(&mut many, HarmKind::Lost, |variant, at| {
+        Count::exactly((variant * at.min(1)) as u64)
+    });
+    assert_has(
+        &screen_of(&many),
+        "with `v1`, `v2`, `v3`, `v4`, `v5`, `v6`, `v7`, `v8` and 5 more, `billing` lost 1 to 13 \
+         records; with `v0`, it lost none",
+        &["*13,000,000", "more variants.", "more warnings."],
+    );
 }
 
 #[test]
 fn names_stay_text_in_markdown() {
     let mut variants = variants(8);
     variants[1].name = "<b>|\n[x](y)".to_owned();
-    variants[1].runs[0].verdict = Verdict::Fail;
+    variants[1].settings[0].1 = variants[1].name.clone();
     add(
         &mut variants,
         "records.lost",
@@ -597,9 +643,9 @@ fn names_stay_text_in_markdown() {
         Unit::Count,
         |variant, _| Some(f64::from(variant)),
     );
-    let text = markdown::render(&compare(&variants, Options::default()), &[], true);
+    let text = markdown::render(&compare(&variants, Options::default()), true);
     assert!(
-        text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |")
+        text.contains(r"|  | 5s | \<b\>\| \[x\](y) | Difference |")
             && text.contains("#### Differences"),
         "{text}"
     );

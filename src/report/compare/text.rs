@@ -32,10 +32,10 @@ const NAMES_MAX: usize = 8;
 const NAME_WIDTH: usize = 60;
 
 /// Renders the page. It is at most 140 characters wide unless variant names are unusually long.
-pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
+pub(crate) fn render(findings: &ComparisonFindings, colour: bool) -> String {
     let style = Style { colour };
-    let overview = Overview::of(findings, alerts);
-    let mut lines = screen::opening(findings, &overview, style);
+    let overview = Overview::of(findings);
+    let mut lines = screen::opening(&overview, style);
     for Titled {
         title,
         table,

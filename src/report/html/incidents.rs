@@ -7,13 +7,14 @@ use std::ops::Range;
 
 use maud::{Markup, html};
 
-use super::inline_code::with_code;
+use super::inline_code::{command, with_code};
 use super::table::{more, truncated};
 use crate::analyze::explanation::model::Advice;
 use crate::analyze::incident::model::Incident;
 use crate::digits::{grouped, joined, moment_ms, span_ms};
 use crate::judge::cause::Cause;
 use crate::ordering::{CollectTree, Order};
+use crate::report::problem::timed_command;
 
 /// Incidents on the first screen.
 const FIRST_MAX: usize = 6;
@@ -98,7 +99,7 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
             }
             p { (with_code(&advice.change)) }
             p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
-            @if let Some(command) = &advice.command { pre { code { (command) } } }
+            @if let Some(text) = timed_command(advice) { (command(&text)) }
         }
     }
 }

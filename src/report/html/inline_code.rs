@@ -23,7 +23,25 @@ pub(crate) fn with_code(text: &str) -> Markup {
         .collect();
     named.push((false, cut));
     html! {
-        @for (is_name, part) in named { @if is_name { code { (part) } } @else { (part) } }
+        @for (is_name, part) in named { @if is_name { code { (words(part)) } } @else { (part) } }
+    }
+}
+
+/// A shell command, and its comment.
+pub(crate) fn command(text: &str) -> Markup {
+    let (command, comment) = text.split_at(text.rfind("  # ").map_or(text.len(), |at| at + 2));
+    html! { pre class="command" { code { (words(command)) span { (comment) } } } }
+}
+
+/// Code with several words wraps only at its spaces. A browser would also break it after a hyphen.
+fn words(text: &str) -> Markup {
+    html! {
+        @if text.contains(' ') {
+            @for (position, word) in text.split(' ').enumerate() {
+                @if position > 0 { " " }
+                span { (word) }
+            }
+        } @else { (text) }
     }
 }
 
@@ -76,7 +94,10 @@ mod tests {
     #[test]
     fn names_are_code_and_everything_else_is_text() {
         let table = [
-            ("records of `a b` wait", "records of <code>a b</code> wait"),
+            (
+                "records of `a b` wait",
+                "records of <code><span>a</span> <span>b</span></code> wait",
+            ),
             (
                 "orders/0: 9.0 of 9.3 s, 1/2 stalled, orders-2/13.",
                 "<code>orders/0</code>: 9.0 of 9.3 s, 1/2 stalled, <code>orders-2/13</code>.",
@@ -85,7 +106,10 @@ mod tests {
                 "leader-of(orders/0) and plans/x.toml",
                 "leader-of(<code>orders/0</code>) and plans/x.toml",
             ),
-            ("a lone ` and <b>`", "a lone <code> and &lt;b&gt;</code>"),
+            (
+                "a lone ` and <b>`",
+                "a lone <code><span></span> <span>and</span> <span>&lt;b&gt;</span></code>",
+            ),
             ("one ` alone", "one ` alone"),
             ("`steady` and `spa…", "<code>steady</code> and `spa…"),
             (

@@ -14,6 +14,7 @@
 pub(super) mod about;
 pub(super) mod apps;
 pub(crate) mod assets;
+pub(crate) mod bars;
 pub(crate) mod chart;
 pub(super) mod consumer_groups;
 mod data;

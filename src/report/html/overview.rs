@@ -3,15 +3,16 @@
 
 use maud::{Markup, html};
 
+use super::bars::{Bar, bars};
 use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::sections::Input;
 use super::table::{TableAttrs, table, truncated};
 use super::{Content, incidents, problems};
-use crate::analyze::incident::model::Incident;
+use crate::analyze::findings::Findings;
 use crate::report::headline::HeadlineRow;
-use crate::report::text::apps;
 use crate::report::text::table::Titled;
+use crate::report::text::{apps, by_setting};
 
 pub(crate) fn section(
     input @ Input {
@@ -22,8 +23,11 @@ pub(crate) fn section(
     }: Input<'_>,
 ) -> Markup {
     let findings = content.findings;
+    let has_answer = by_setting::answer(findings).is_some();
     html! {
+        @if has_answer { (settings(findings)) }
         (problems::first(input))
+        @if !has_answer { (settings(findings)) }
         (
             table(
                 &Titled::new("Applications", apps::overview(findings)),
@@ -37,7 +41,7 @@ pub(crate) fn section(
             (placeholder("records", "Timeline", "seconds.csv"))
         }
         (incidents::overview(incidents))
-        @if shows_latency(incidents) { (latency(content)) }
+        @if incidents.is_empty() && !problems::has_latency(input) { (latency(content)) }
     }
 }
 
@@ -45,9 +49,31 @@ pub(crate) fn has_load(content: Content<'_>) -> bool {
     !content.series.timeline.time_ms.is_empty() && !content.series.timeline.groups.is_empty()
 }
 
-/// Without incidents, the latency chart takes their place.
-pub(super) fn shows_latency(incidents: &[Incident]) -> bool {
-    incidents.is_empty()
+/// The producer groups that differ in one setting, beside their times to use new partitions.
+fn settings(findings: &Findings) -> Markup {
+    let Some(found) = &findings.by_setting else {
+        return Markup::default();
+    };
+    let mut times = Vec::new();
+    for row in &found.groups {
+        times.extend(row.new_partitions.map(|new| Bar {
+            label: by_setting::value_text(found, row),
+            value: Some(new.used.ms as f64),
+            text: by_setting::wait_text(new.used),
+            is_harm: false,
+        }));
+    }
+    html! {
+        div class="answer" {
+            (table(&by_setting::table(findings), TableAttrs::with_id("table-by-setting")))
+            (bars("New partitions used after", &times))
+        }
+    }
+}
+
+/// The latency chart stands beside a problem of latency, or else takes the place of incidents.
+pub(super) fn shows_latency(input: Input<'_>) -> bool {
+    input.incidents.is_empty() || problems::has_latency(input)
 }
 
 pub(super) fn latency(content: Content<'_>) -> Markup {

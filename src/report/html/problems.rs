@@ -3,15 +3,18 @@
 use maud::{Markup, html};
 
 use super::chart::placeholder;
-use super::inline_code::with_code;
+use super::inline_code::{command, with_code};
 use super::sections::Input;
 use super::table::more;
 use super::{apps, overview};
 use crate::analyze::apps::model::App;
 use crate::analyze::explanation::model::Advice;
-use crate::analyze::problems::{Problem, ProblemObservation};
+use crate::analyze::findings::ExpectationFinding;
+use crate::analyze::problems::{Kind, Problem, ProblemObservation};
 use crate::digits::{capitalize, moment_ms};
+use crate::report::problem::timed_command;
 use crate::report::problem::{Detail, instruction, worst};
+use crate::report::text::by_setting;
 
 /// Further ones are folded.
 const OPEN_MAX: usize = 6;
@@ -29,13 +32,24 @@ fn app_of<'a>(problem: &Problem, input: Input<'a>) -> Option<&'a App> {
 /// Whether the worst problem has the timeline of the plan's own clients beside it.
 pub(super) fn has_timeline(input: Input<'_>) -> bool {
     overview::has_load(input.content)
+        && !has_latency(input)
         && input
             .problems
             .first()
             .is_some_and(|first| app_of(first, input).is_none())
 }
 
-/// The header of the page has its effect, unless it sums up several problems.
+/// Whether the worst problem is an unmet expectation on latency, and so has the chart of latency.
+pub(super) fn has_latency(input: Input<'_>) -> bool {
+    let mut expectations = input.content.findings.expectations.iter();
+    input
+        .problems
+        .first()
+        .is_some_and(|first| first.kind == Kind::NotMet)
+        && expectations.any(ExpectationFinding::is_unmet_latency)
+}
+
+/// The header of the page has its effect, unless it sums up several problems or has an answer.
 pub(super) fn first(input: Input<'_>) -> Markup {
     let Some((problem, (_, is_in_header))) =
         input.problems.first().zip(worst(input.content.findings))
@@ -44,13 +58,15 @@ pub(super) fn first(input: Input<'_>) -> Markup {
     };
     let chart = match app_of(problem, input) {
         Some(app) => apps::progress(app),
+        None if has_latency(input) => overview::latency(input.content),
         None => {
             html! {
                 @if has_timeline(input) { (placeholder("records", "Timeline", "seconds.csv")) }
             }
         }
     };
-    block(problem, !is_in_header, &chart)
+    let has_answer = by_setting::answer(input.content.findings).is_some();
+    block(problem, !is_in_header || has_answer, &chart)
 }
 
 pub(crate) fn others(input: Input<'_>) -> Markup {
@@ -132,7 +148,7 @@ fn fix(advice: &Advice) -> Markup {
             (with_code(&instruction(advice))) " " span class="note" {
                 (with_code(&advice.trade_off))
             }
-            @if let Some(command) = &advice.command { pre { code { (command) } } }
+            @if let Some(text) = timed_command(advice) { (command(&text)) }
         }
     }
 }

@@ -93,12 +93,8 @@ fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup
     }
 }
 
-pub(crate) fn latency(
-    Input {
-        content, incidents, ..
-    }: Input<'_>,
-) -> Markup {
-    html! { @if !overview::shows_latency(incidents) { (overview::latency(content)) } }
+pub(crate) fn latency(input: Input<'_>) -> Markup {
+    html! { @if !overview::shows_latency(input) { (overview::latency(input.content)) } }
 }
 
 pub(crate) fn has_latency(content: Content<'_>) -> bool {

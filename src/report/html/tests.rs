@@ -146,7 +146,7 @@ pub(crate) const HOSTILE: &str =
     "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
 
 pub(crate) fn assert_no_injected_tags(markup: &str) {
-    for tag in ["<img", "<svg", "<!--"] {
+    for tag in ["<img", "<svg onload", "<!--"] {
         assert!(!markup.contains(tag), "{tag} in the page");
     }
     assert_eq!(

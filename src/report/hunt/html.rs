@@ -11,8 +11,8 @@ use crate::analyze::problems::Problem;
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::ordering::CollectTree;
 use crate::report::html::frame::static_page;
-use crate::report::html::head::badge;
-use crate::report::html::inline_code::{list, with_code};
+use crate::report::html::head::{badge, warning_count};
+use crate::report::html::inline_code::{self, list, with_code};
 use crate::report::html::problems::block;
 
 pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
@@ -31,16 +31,19 @@ pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> Str
     let header = html! {
         h1 { "Hunt" }
         (badge(summary.verdict))
-        p class="facts" {
-            (headline(summary)) ". " (coverage(summary)) ". Seed " (summary.seed) "."
-        }
+        p class="worst" { (headline(summary)) }
+        (warning_count(summary.warnings.len()))
+        p class="facts" { (coverage(summary)) ". Seed " (summary.seed) "." }
+    };
+    let overview = html! {
+        (list("lines", &summary.reasons))
+        (all(&summary.findings))
+        @if !summary.unconfirmed.is_empty() { h2 { "Unconfirmed" } (all(&summary.unconfirmed)) }
+        (map(&summary.coverage))
     };
     let sections = vec![
-        ("reasons", "Reasons", list("lines", &summary.reasons)),
+        ("overview", "Overview", overview),
         ("warnings", "Warnings", list("lines", &summary.warnings)),
-        ("findings", "Findings", all(&summary.findings)),
-        ("unconfirmed", "Unconfirmed", all(&summary.unconfirmed)),
-        ("coverage", "APIs and faults", map(&summary.coverage)),
         ("notes", "Notes", list("lines", &notes)),
         (
             "not-judged",
@@ -63,11 +66,12 @@ fn finding(finding: &Finding, problem: Option<&Problem>, number: u32, folder: &P
             p { (with_code(&finding.detail)) "." }
         }
         p {
-            (repeats(finding)) " " code { (command(finding, folder)) } " · "
+            (repeats(finding)) " See the "
             a href={
                 (trial_folder(finding.trial)) "/report.html"
-            } { "report of trial " (finding.trial) }
+            } { "report of trial " (finding.trial) } "."
         }
+        (inline_code::command(&command(finding, folder)))
         @if !finding.also.is_empty() {
             p { "The same symptom was also seen after:" } (list("lines", &finding.also))
         }

@@ -1,13 +1,18 @@
 //! `scorecard.html`: a self-contained page with the frame and styles of a run's report. It needs no
 //! scripts.
 
+use std::cmp::Reverse;
+
 use maud::{Markup, html};
 
 use super::Scorecard;
 use super::tables::{LEGEND, OUTAGES};
 use crate::analyze::findings::Verdict;
+use crate::digits::joined;
+use crate::ordering::Order;
+use crate::report::html::bars::{Bar, bars};
 use crate::report::html::frame::static_page;
-use crate::report::html::head::badge;
+use crate::report::html::head::{badge, warning_count};
 use crate::report::html::inline_code::{list, with_code};
 use crate::report::html::problems::block;
 use crate::report::html::table::{TableAttrs, table};
@@ -34,16 +39,22 @@ impl Scorecard {
         @if let Some(worst) = self.worst() {
             p class="worst" { @if self.verdict == Verdict::Pass { "but " } (with_code(&worst)) }
         }
+        (warning_count(self.all_warnings().len()))
         p class="facts" { (self.subtitle()) } };
+        let problems = Vec::from_iter(self.blocks());
+        let overview = html! {
+            @match problems.first() {
+                Some(worst) => (block(worst, false, &self.outage_bars(worst.clients.first()))),
+                None => (self.outage_bars(None)),
+            }
+            (self.outage_table())
+        };
+        let others = html! {
+            @for problem in problems.iter().skip(1) { (block(problem, true, &Markup::default())) }
+        };
         let sections = vec![
-            (
-                "problems",
-                "Problems",
-                html! {
-                    @for problem in self.blocks() { (block(&problem, true, &Markup::default())) }
-                },
-            ),
-            ("outages", "Outages", self.outage_table()),
+            ("overview", "Overview", overview),
+            ("problems", "Other problems", others),
             ("totals", "Totals", table(&self.totals(), TableAttrs::NONE)),
             ("findings", "Findings", list("lines", &self.findings())),
             (
@@ -61,6 +72,35 @@ impl Scorecard {
             header,
             sections,
             Some(remark),
+        )
+    }
+
+    /// The longest outages of this application, or else of the first.
+    fn outage_bars(&self, name: Option<&String>) -> Markup {
+        let named = self.apps.iter().find(|app| Some(&app.name) == name);
+        let Some(app) = named.or(self.apps.first()) else {
+            return Markup::default();
+        };
+        let mut all = Vec::from_iter(app.faults.iter().map(|cell| {
+            Bar {
+                label: cell.fault.to_owned(),
+                value: cell.outage_ms.map(|outage| outage.median as f64),
+                text: joined(
+                    [
+                        cell.summary(app.trusted_runs),
+                        cell.detail(app.trusted_runs),
+                    ]
+                    .iter()
+                    .filter(|text| !text.is_empty()),
+                    ", ",
+                ),
+                is_harm: matches!(cell.verdict, Some(Verdict::Fail | Verdict::Hang)),
+            }
+        }));
+        all.order_by_key(|bar| Reverse((bar.is_harm, bar.value.map(|ms| ms as i64))));
+        bars(
+            &format!("Outage of {} by fault, the worst first", app.name),
+            &all,
         )
     }
 

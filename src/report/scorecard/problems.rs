@@ -131,6 +131,7 @@ fn published(problem: &Problem) -> Problem {
     }
     for fix in &mut problem.fixes {
         fix.command = None;
+        fix.command_seconds = None;
     }
     problem
 }

@@ -5,6 +5,7 @@
 
 pub(crate) mod apps;
 pub(crate) mod audit;
+pub(super) mod by_setting;
 pub(crate) mod consumer_groups;
 pub(crate) mod consumers;
 pub(crate) mod flows;

@@ -70,6 +70,11 @@ impl Table {
         self.columns.push((Cow::Owned(title), Align::Right));
     }
 
+    /// The same, aligned to the left.
+    pub(crate) fn text_column(&mut self, title: String) {
+        self.columns.push((Cow::Owned(title), Align::Left));
+    }
+
     /// Adds a row; missing cells are empty.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         let mut row: Vec<String> = cells.into_iter().collect();

@@ -12,7 +12,14 @@ use super::CompareError;
 use super::load::{complete, renumber_by_start, run_metrics};
 use super::manifest::Manifest;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
+use crate::model::secret;
 use crate::ordering::CollectTree;
+use crate::plan::vary;
+
+const DIFFERING_KEYS_MAX: usize = 4;
+
+/// `existing` has the run's own prefix and the state of the cluster.
+const UNCOMPARED_KEYS: [&str; 3] = ["name", "about", "existing"];
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +51,7 @@ struct LoadedRun {
     metrics: RunMetrics,
     /// The grouping key: plan hash, seed and Kafka version.
     setting: String,
+    plan: toml::Table,
 }
 
 /// Reads runs and groups equivalent ones into variants. The first directory's variant comes first.
@@ -104,13 +112,17 @@ fn read(folders: &[PathBuf]) -> Result<Vec<LoadedRun>, CompareError> {
                 folder: folder.clone(),
             });
         }
-        let (metrics, seed) = run_metrics(folder, 0, None)?;
+        let (metrics, run) = run_metrics(folder, 0, None)?;
         let kafka = metrics.versions.get("kafka").map_or("", String::as_str);
-        let setting = format!("{} {seed} {kafka}", metrics.plan_sha256);
+        let setting = format!("{} {} {kafka}", metrics.plan_sha256, run.seed);
         found.push(LoadedRun {
             folder: folder.clone(),
             metrics,
             setting,
+            // A plan that was built in code has no text, and so no key that differs.
+            plan: secret::mask_plan(&run.plan_text)
+                .parse()
+                .unwrap_or_default(),
         });
     }
     renumber_by_start(found.iter_mut().map(|run| &mut run.metrics));
@@ -159,6 +171,25 @@ fn name_of(first: &LoadedRun, found: &[LoadedRun]) -> String {
     }
 }
 
+/// Each variant's values of the keys in which the plans of their first runs differ. Plans with many
+/// differences are no variants of one plan, and get none.
+fn differing_settings(
+    variants: &[VariantFolders],
+    found: &[LoadedRun],
+) -> Vec<Vec<(String, String)>> {
+    let mut plans = Vec::new();
+    for variant in variants {
+        let first = found
+            .iter()
+            .find(|run| variant.folders.first() == Some(&run.folder));
+        plans.extend(first.map(|run| &run.plan));
+    }
+    let mut settings = vary::differences(&plans, &UNCOMPARED_KEYS);
+    settings.retain(|settings| settings.len() <= DIFFERING_KEYS_MAX);
+    settings.resize(variants.len(), Vec::new());
+    settings
+}
+
 fn to_variants(
     variants: Vec<VariantFolders>,
     found: Vec<LoadedRun>,
@@ -167,11 +198,12 @@ fn to_variants(
         .iter()
         .map(|run| (run.metrics.order, run.folder.clone()))
         .collect_tree();
+    let settings = differing_settings(&variants, &found);
     let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found
         .into_iter()
         .map(|run| (run.folder, run.metrics))
         .collect_tree();
-    let variant = |variant: VariantFolders| {
+    let variant = |(variant, settings): (VariantFolders, _)| {
         let runs = variant
             .folders
             .iter()
@@ -179,12 +211,12 @@ fn to_variants(
             .collect();
         VariantRuns {
             name: variant.name,
-            settings: Vec::new(),
+            settings,
             is_control: false,
             runs,
         }
     };
-    let mut grouped: Vec<VariantRuns> = variants.into_iter().map(variant).collect();
+    let mut grouped: Vec<VariantRuns> = variants.into_iter().zip(settings).map(variant).collect();
     complete(&mut grouped, &folders)?;
     Ok(grouped)
 }

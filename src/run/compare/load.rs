@@ -9,12 +9,12 @@ use super::manifest::{Manifest, RUNS, VariantEntry};
 use super::order::Role;
 use super::state::states;
 use super::{CompareError, metrics, seconds};
+use crate::analyze::compare::harm::RunHarm;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::{CheckFinding, Verdict};
-use crate::analyze::problems::Problem;
 use crate::analyze::verdict;
-use crate::model::{GroupMetric, MetricId};
 use crate::ordering::{CollectTree, Order};
+use crate::record::event::RunStarted;
 use crate::record::unapplied::TopicSetting;
 use crate::report::replay::{Replay, ReplayError};
 
@@ -104,12 +104,13 @@ pub(super) fn run_metrics(
     folder: &Path,
     order: u32,
     common_plan_sha256: Option<String>,
-) -> Result<(RunMetrics, u64), CompareError> {
+) -> Result<(RunMetrics, RunStarted), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun {
         folder: PathBuf::from(folder),
     })?;
     let (metrics, latencies) = metrics::of_run(&replay.analysis().metrics(replay.findings()));
+    let incidents = replay.findings().incidents.iter();
     let metrics = RunMetrics {
         name: folder.file_name().map_or_else(
             || folder.display().to_string(),
@@ -128,19 +129,15 @@ pub(super) fn run_metrics(
         lacks_only_audit: verdict::lacks_only_audit(
             replay.findings().reason_codes.iter().map(|code| code.name),
         ),
-        skipped: skipped_records(&replay.findings().problems),
+        harm: RunHarm::of(replay.findings()),
+        outages_ms: incidents
+            .map(|incident| incident.longest_outage_ms as f64)
+            .collect(),
         metrics,
         series: Vec::new(),
         latencies,
     };
-    Ok((metrics, run.seed))
-}
-
-fn skipped_records(problems: &[Problem]) -> u64 {
-    let skips = problems
-        .iter()
-        .filter(|problem| problem.key.metric() == Some(MetricId::Group(GroupMetric::Skipped)));
-    skips.map(Problem::proven_records).sum()
+    Ok((metrics, run.clone()))
 }
 
 /// Describes the first step that did not take effect as planned.

@@ -27,10 +27,10 @@ pub(super) struct Slot {
     pub(super) role: Role,
 }
 
-/// Schedules the runs of `cells` variants. A single variant gets no controls. For a given seed,
-/// adding rounds does not change earlier ones.
+/// Schedules the runs. A single variant or round gets no controls. For a given seed, adding rounds
+/// does not change earlier ones.
 pub(super) fn order(variants: usize, repeats: u32, seed: u64) -> Vec<Slot> {
-    let control = (variants > 1).then_some((0, Role::Control));
+    let control = (variants > 1 && repeats > 1).then_some((0, Role::Control));
     let rounds = (1..=repeats).flat_map(|round| {
         shuffled(variants, round, seed)
             .into_iter()

@@ -14,8 +14,8 @@ use super::CompareError;
 use super::line::run_line;
 use super::manifest::{Manifest, RUNS, RunEntry};
 use super::order::Role;
-use super::pace::{self, Pace};
 use super::state::{State, set_aside, state_of, states};
+use crate::analyze::compare::pace::{self, Pace};
 use crate::cluster::runtime;
 use crate::plan::vary::Variant;
 use crate::run::{

@@ -24,7 +24,7 @@ fn every_suggested_comparison_is_accepted_as_printed() {
     for scenario in scenarios(1) {
         for setting in list(&scenario, "advice") {
             let folder = tempfile::tempdir().unwrap();
-            let output = suggested(&scenario, setting, folder.path(), "--dry-run")
+            let output = suggested(&scenario, setting, folder.path(), 1, "--dry-run")
                 .output()
                 .unwrap();
             assert!(

@@ -57,11 +57,12 @@ pub(crate) fn analysed(events: &str) -> Value {
 }
 
 /// Writes the recorded run's plan into `folder`, and returns the command that the advice on
-/// `setting` suggests, set to run there.
+/// `setting` suggests, set to run there `repeat` times.
 pub(crate) fn suggested(
     scenario: &Table,
     setting: &str,
     folder: &Path,
+    repeat: u32,
     more: &str,
 ) -> std::process::Command {
     let run = analysed(&recorded(scenario));
@@ -78,7 +79,8 @@ pub(crate) fn suggested(
         .as_str()
         .unwrap()
         .strip_prefix("chaos ")
-        .unwrap();
+        .unwrap()
+        .replace("--repeat 1", &format!("--repeat {repeat}"));
     let mut shell = std::process::Command::new("sh");
     shell.current_dir(folder).args([
         "-c",

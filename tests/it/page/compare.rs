@@ -53,8 +53,9 @@ fn compared(folder: &Path) -> std::path::PathBuf {
     ])
     .output()
     .unwrap();
+    // Both variants have failed records.
     assert!(
-        output.status.success() && output.stderr.is_empty(),
+        output.status.code() == Some(1) && output.stderr.is_empty(),
         "{output:?}"
     );
     out.join("compare.html")
@@ -77,7 +78,7 @@ fn a_comparisons_page_draws_its_curve_and_percentiles_and_runs_nothing_else() {
          return {
            outages: count('#fig-curve .tradeoff rect.area'),
            labels: [...document.querySelectorAll('#fig-curve .label')].map((label) => \
-         label.textContent.slice(0, 5)).sort(),
+         label.textContent.slice(0, 10)).sort(),
            lines: count('#fig-cell-percentiles canvas'), cells: count('#fig-cell-percentiles \
          button.series'),
            failed: document.querySelector('main').textContent.includes('could not be drawn'),
@@ -95,7 +96,7 @@ fn a_comparisons_page_draws_its_curve_and_percentiles_and_runs_nothing_else() {
         drawn["labels"]
             .as_array()
             .unwrap()
-            .contains(&json!("plain")),
+            .contains(&json!("with plain")),
         "{drawn}"
     );
     assert_eq!(

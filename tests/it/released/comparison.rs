@@ -81,9 +81,9 @@ fn raise_negative_bounds(value: &mut Value) {
 
 #[test]
 fn every_report_of_the_stored_comparison_states_the_trade_off_with_long_run_rates() {
-    const SENTENCE: &str = "Compared with 2s, variant 10s lowers the long-run Metadata rate per \
-                            1,000 clients from 500/s to 100/s, but raises the time to see new \
-                            partitions from 1.00 s to 5.00 s.";
+    const SENTENCE: &str = "lowers the long-run Metadata rate per 1,000 clients from 500/s to \
+                            100/s, but raises the time to see new partitions from 1.00 s to 5.00 \
+                            s; every variant passed";
     let folder = unpack("comparisons/max-age");
     let [screen, details, markdown] = ["--quiet", "--details", "--markdown"].map(|flag| {
         let output = chaos_in(folder.path(), &["compare", ".", flag]);
@@ -95,7 +95,11 @@ fn every_report_of_the_stored_comparison_states_the_trade_off_with_long_run_rate
         "{screen}"
     );
     assert!(
-        markdown.contains("| time to see new partitions | 1.00 s | 5.00 s | higher |"),
+        screen.starts_with("metadata.max.age.ms: `10s` instead of `2s` lowers"),
+        "{screen}"
+    );
+    assert!(
+        markdown.contains("| Time to see new partitions | 1.00 s | 5.00 s | higher |"),
         "{markdown}"
     );
     assert!(details.contains("11.9 ms [0 ms, 38.1 ms]"), "{details}");

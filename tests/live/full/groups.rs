@@ -79,7 +79,7 @@ fn changes_help(plan: &str, experiments: &[[String; 3]]) {
         "compare",
         plan.to_str().unwrap(),
         "--repeat",
-        "1",
+        "2",
         "--out",
         out.to_str().unwrap(),
     ]);
@@ -91,7 +91,12 @@ fn changes_help(plan: &str, experiments: &[[String; 3]]) {
         compare.args([if at == 0 { "--vary" } else { "--along" }, change]);
     }
     let output = compare.output().unwrap();
-    assert!(output.status.success(), "{}", text(&output));
+    // The other groups of the plan can fail it with both values.
+    assert!(
+        matches!(output.status.code(), Some(0 | 1)),
+        "{}",
+        text(&output)
+    );
     let manifest: Value =
         serde_json::from_slice(&std::fs::read(out.join("comparison.json")).unwrap()).unwrap();
     let runs = [0, 1].map(|variant| {

@@ -62,6 +62,7 @@ fn checked(name: &str, results: Results) -> Results {
                 "{test}"
             );
         }
+        "max-age" => crate::max_age::assert_arithmetic(&results.run),
         "partition-expansion" => refresh::assert_growth(&results),
         "refresh-rate" => {
             refresh::assert_refreshes(&results, 2e3);

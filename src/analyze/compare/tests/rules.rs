@@ -273,14 +273,14 @@ fn unusable_runs_are_excluded_and_counted() {
         found.warnings[0],
         "2 of 4 runs of 5s are excluded: 1 UNKNOWN and 1 INTERRUPTED (run-001 and run-007)"
     );
-    assert_eq!(
-        found.warnings[1],
-        "1 of 4 runs of 600s did not pass but are included: 1 HANG"
-    );
+    assert_eq!(found.verdict_of(&found.variants[1]), Verdict::Fail);
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
         run.verdict = Verdict::Unknown;
     }
-    assert!(!compare(&variants, Options::default()).has_usable_runs());
+    assert_eq!(
+        compare(&variants, Options::default()).best_verdict(),
+        Verdict::Unknown
+    );
 }
 
 #[test]
@@ -313,17 +313,16 @@ fn a_run_with_an_unconfirmed_step_is_excluded_whatever_its_verdict() {
         found.warnings[0],
         "2 of 4 runs of 5s are excluded: 2 with an unconfirmed step (run-001 and run-003)"
     );
-    assert_eq!(
-        found.warnings[1],
-        "1 of 4 runs of 5s did not pass but are included: 1 FAIL"
-    );
+    assert_eq!(found.verdict_of(&found.variants[0]), Verdict::Fail);
 }
 
 #[test]
 fn fewer_than_two_variants_give_no_differences_and_no_error() {
     let none = compare(&[], Options::default());
     assert!(
-        none.metrics.is_empty() && none.summary.is_empty() && !none.has_usable_runs(),
+        none.metrics.is_empty()
+            && none.summary.is_empty()
+            && none.best_verdict() == Verdict::Unknown,
         "{none:?}"
     );
     let one = compare(
@@ -429,10 +428,28 @@ fn an_outlying_control_run_shows_drift() {
         ),
         "{seen:?}"
     );
-    assert!(
-        found.warnings[0].contains("drifted: control run-013 (run 13) measured 25 ms"),
-        "{:?}",
+    assert_eq!(found.warnings, [""; 0], "the variants do not differ");
+}
+
+#[test]
+fn drift_is_a_warning_only_if_it_could_explain_a_difference() {
+    let warnings_with_control = |value| {
+        let first = [10.0, 10.5, 11.0, 10.2, 10.8, 10.4];
+        let mut variants = pair(&first, &first.map(|value| value + 20.0));
+        let control = RunMetrics::sample(13, vec![run_metric("outage.max", Some(value))]);
+        variants.push(VariantRuns {
+            is_control: true,
+            ..variant("5s", vec![control])
+        });
+        let found = compare(&variants, Options::default());
+        assert_eq!(found.drift.len(), 1);
         found.warnings
+    };
+    assert_eq!(warnings_with_control(25.0), [""; 0]);
+    let warnings = warnings_with_control(35.0);
+    assert!(
+        warnings[0].contains("drifted: control run-013 (run 13) measured 35 ms"),
+        "{warnings:?}"
     );
 }
 
@@ -449,12 +466,7 @@ fn a_trend_in_all_variants_shows_drift() {
         matches!(drift.seen, Drift::Trend { change } if (60.0..90.0).contains(&change)),
         "{drift:?}"
     );
-    assert!(
-        found.warnings[0].contains("it rose by")
-            && found.warnings[0].ends_with("it affects them equally"),
-        "{:?}",
-        found.warnings
-    );
+    assert_eq!(found.warnings, [""; 0], "the variants do not differ");
 }
 
 #[test]
@@ -483,11 +495,6 @@ fn a_trend_in_one_variant_shows_drift_of_that_variant() {
             .is_some_and(|by| (60.0..90.0).contains(&by)),
         "{:?}",
         found.metrics[0].variants[1]
-    );
-    assert!(
-        found.warnings[0].starts_with("outage.max drifted in 600s: it rose by "),
-        "{:?}",
-        found.warnings
     );
     assert_eq!(
         text::drift_tags(&found.metrics[0], &["5s", "600s"]),

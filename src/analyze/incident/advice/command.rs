@@ -1,13 +1,17 @@
 //! A change to the plan, and the `chaos compare` command that measures it.
 
 use std::fmt::Display;
+use std::time::Duration;
 
+use crate::analyze::compare::pace::Pace;
 use crate::analyze::explanation::model::Advice;
-use crate::analyze::settings::Settings;
+use crate::analyze::settings::{Settings, setting_name};
 use crate::digits::shell_quote;
 use crate::ids::StepNumber;
 use crate::ordering::Order;
-use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
+use crate::plan::Scenario;
+use crate::plan::command::{COMMAND_MARK, Origin, SET_MARK, TOPIC_MARK, origin};
+use crate::plan::vary::shortest_path;
 use crate::record::step::StepLedger;
 
 /// A key of the plan, and the two values that a comparison gives it.
@@ -21,13 +25,7 @@ impl VariedKey {
     /// Such as `acks=all`. A Kafka property has its own name, and any other key its path in the
     /// plan.
     fn assignment(&self) -> String {
-        let name = self
-            .path
-            .split_once(".config.")
-            .map_or(self.path.as_str(), |(_, property)| {
-                property.trim_matches('"')
-            });
-        format!("{name}={}", self.to)
+        format!("{}={}", setting_name(&self.path), self.to)
     }
 }
 
@@ -76,44 +74,7 @@ impl Trial {
             changes,
         } = self;
         let along = changes.iter().skip(1).map(VariedKey::assignment).collect();
-        let changes = Vec::from_iter(
-            changes
-                .iter()
-                .map(|VariedKey { path, from, to }| format!("{path}={from},{to}")),
-        );
-        // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch
-        // run.
-        let is_fixed = settings.existing().is_some()
-            && changes.iter().any(|change| change.starts_with("cluster."));
-        let can_compare = !changes.is_empty()
-            && !is_fixed
-            && settings
-                .plan
-                .as_ref()
-                .is_some_and(|plan| plan.watch.is_none());
-        let comparable_plan = if can_compare {
-            settings.plan.as_ref()
-        } else {
-            None
-        };
-        let command = comparable_plan.map(|plan| {
-            let path = shell_quote(&plan.source.path);
-            let text = &plan.source.text;
-            let unprefixed = |change: &String| match settings.existing() {
-                Some(cluster) => change.replace(&cluster.prefix, ""),
-                None => change.clone(),
-            };
-            let varied: Vec<String> = changes
-                .iter()
-                .map(|change| shell_quote(&unprefixed(change)))
-                .collect();
-            format!(
-                "chaos compare {path}{} --vary {}{}",
-                overrides(text, &changes),
-                varied.join(" --along "),
-                additions(settings, text)
-            )
-        });
+        let comparison = comparison(settings, &changes);
         Advice {
             setting: setting.to_owned(),
             value,
@@ -121,29 +82,77 @@ impl Trial {
             along,
             change: change.to_owned(),
             trade_off: trade_off.to_owned(),
-            command,
+            command_seconds: comparison.as_ref().map(|(_, time)| time.as_secs()),
+            command: comparison.map(|(command, _)| command),
         }
     }
 }
 
-/// The options that repeat each `--set` of the run, except for the keys that `changes` vary.
-fn overrides(text: &str, changes: &[String]) -> String {
-    let path = |change: &str| {
-        change
-            .split('=')
-            .next()
-            .unwrap_or_default()
-            .replace('"', "")
+/// The command that runs the plan once with each value, and about how long it takes.
+fn comparison(settings: &Settings, changes: &[VariedKey]) -> Option<(String, Duration)> {
+    let plan = settings.plan.as_ref()?;
+    let changes_cluster = changes
+        .iter()
+        .any(|change| change.path.starts_with("cluster."));
+    // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch
+    // run.
+    let is_fixed = (changes_cluster && plan.existing.is_some()) || plan.watch.is_some();
+    if changes.is_empty() || is_fixed || origin(plan) == Origin::Trial {
+        return None;
+    }
+    let unprefixed = |text: &str| match settings.existing() {
+        Some(cluster) => text.replace(&cluster.prefix, ""),
+        None => text.to_owned(),
     };
-    let set = text.lines().filter_map(|line| line.strip_prefix(SET_MARK));
-    set.filter(|set| changes.iter().all(|change| path(change) != path(set)))
-        .map(|set| format!(" --vary {}", shell_quote(set)))
-        .collect()
+    let mut paths = Vec::new();
+    let mut arguments = Vec::new();
+    for VariedKey { path, from, to } in changes {
+        let path = shortest_path(&settings.written, &unprefixed(path));
+        arguments.push(shell_quote(&format!(
+            "{path}={}",
+            unprefixed(&format!("{from},{to}"))
+        )));
+        paths.push(path);
+    }
+    let command = format!(
+        "chaos compare {}{} --vary {} --repeat 1{}",
+        shell_quote(&plan.source.path),
+        overrides(settings, &plan.source.text, &paths),
+        arguments.join(" --along "),
+        additions(settings, plan)
+    );
+    let pace = Pace::new(!changes_cluster && plan.cluster.is_reusable());
+    let load = plan.timeline().end_at.expected;
+    Some((command, pace.expects([load; 2], plan.existing.is_none())))
+}
+
+/// The options that repeat each `--set` of the run, except for the paths that are varied.
+fn overrides(settings: &Settings, text: &str, varied: &[String]) -> String {
+    let mut options = String::new();
+    for line in text.lines() {
+        let Some((path, value)) = line
+            .strip_prefix(SET_MARK)
+            .and_then(|set| set.split_once('='))
+        else {
+            continue;
+        };
+        let path = shortest_path(&settings.written, path);
+        if !varied.contains(&path) {
+            options += &format!(" --set {}", shell_quote(&format!("{path}={value}")));
+        }
+    }
+    options
 }
 
 /// The options that repeat what the command line added to the plan. It appended their tables, so
 /// they come last.
-fn additions(settings: &Settings, text: &str) -> String {
+fn additions(settings: &Settings, plan: &Scenario) -> String {
+    // The file of a suite's plan has everything.
+    let text = if origin(plan) == Origin::Suite {
+        ""
+    } else {
+        &plan.source.text
+    };
     let tables = |key| {
         settings
             .written
@@ -174,10 +183,7 @@ fn additions(settings: &Settings, text: &str) -> String {
             .flat_map(|cluster| &cluster.options)
             .map(String::as_str),
     );
-    let has_program = settings
-        .plan
-        .as_ref()
-        .is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
+    let has_program = plan.cluster.own_image().is_some() || plan.other_program().is_some();
     if has_program || !planned.is_empty() {
         words.push("--allow-exec");
     }
@@ -329,8 +335,8 @@ mod tests {
             3_000,
         )];
         let advice = Trial::new("", None, changes).advice(&settings, "", "");
-        let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary \
-                        'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
+        let expected = "chaos compare p.toml --set cluster.nodes=5 --vary \
+                        broker.session.timeout.ms=6000,3000 --repeat 1";
         assert_eq!(advice.command.as_deref(), Some(expected));
     }
 }

@@ -186,7 +186,7 @@ fn notes(findings: &ComparisonFindings) -> Markup {
             @if findings.metrics.iter().any(|metric| !metric.drift.is_empty()) {
                 " Drift is a trend in all variants, a trend in this one (trend-of-cell), or an \
                  outlying control run; the "
-                a href="#summary" { "summary" } " gives its size."
+                a href="#summary" { "findings" } " give its size."
             }
             @if findings.tests > 0 { " p is adjusted for " (findings.tests) " tests." }
         }

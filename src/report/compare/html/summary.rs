@@ -1,21 +1,26 @@
 //! The page's heading, summary, warnings and description of the method.
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html};
 
 use super::{Content, VARIANTS_MAX};
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Drift, DriftFinding};
 use crate::analyze::compare::values::value;
-use crate::report::compare::overview::Overview;
+use crate::digits::counted;
+use crate::report::compare::overview::{Figure, Overview};
 use crate::report::compare::text::permutation_note;
-use crate::report::html::summary::list;
+use crate::report::html::bars::{Bar, bars};
+use crate::report::html::head::{badge, warning_count};
+use crate::report::html::inline_code::with_code;
 use crate::report::html::table::{TableAttrs, more, table, truncated};
 use crate::report::text::table::{Table, Titled};
 
 const SENTENCES_MAX: usize = 200;
 
 const NAMED_MAX: usize = 4;
+
+/// What fits the first screen.
+const CHARTS_MAX: usize = 3;
+const BARS_MAX: usize = 12;
 
 /// The plan's name or, without a plan, the names of the variants.
 pub(super) fn heading(content: Content<'_>) -> String {
@@ -45,12 +50,14 @@ pub(super) fn heading(content: Content<'_>) -> String {
     }
 }
 
-/// Heading, what varies, how many runs, and their verdicts.
-pub(super) fn header(content: Content<'_>) -> Markup {
+pub(super) fn header(content: Content<'_>, overview: &Overview<'_>) -> Markup {
+    let findings = content.findings;
     html! {
         h1 { (heading(content)) }
+        @if let Some(verdict) = findings.common_verdict() { (badge(verdict)) }
+        p class="worst" { (with_code(&truncated(&overview.answer))) }
+        (warning_count(findings.warnings.len()))
         p class="facts" { (subtitle(content)) }
-        p class="facts" { (verdicts(content.findings)) }
     }
 }
 
@@ -63,17 +70,8 @@ fn subtitle(content: Content<'_>) -> String {
     let keys = findings.varied_keys();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
     let variants = findings.variants.len();
-    let runs = findings
-        .variants
-        .iter()
-        .map(|variant| variant.runs)
-        .sum::<usize>();
-    let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let mut counts = format!(
-        "{variants} variant{}, {runs} run{}",
-        plural(variants),
-        plural(runs)
-    );
+    let runs = counted(findings.runs.len(), "run");
+    let mut counts = format!("{}, {runs}", counted(variants, "variant"));
     if let Some(first) = findings.variants.first()
         && variants > 1
     {
@@ -89,66 +87,45 @@ fn subtitle(content: Content<'_>) -> String {
     )
 }
 
-/// `Verdicts of all runs: 14 PASS, 2 HANG; 2 of them controls`.
-fn verdicts(findings: &ComparisonFindings) -> String {
-    let mut counts = BTreeMap::<&str, usize>::new();
-    for run in &findings.runs {
-        *counts.entry(run.verdict.word()).or_default() += 1;
-    }
-    let counts: Vec<String> = counts
-        .into_iter()
-        .map(|(verdict, count)| format!("{count} {verdict}"))
-        .collect();
-    let controls = findings.runs.iter().filter(|run| run.is_control).count();
-    let controls = if controls > 0 {
-        format!("; {controls} of them are controls")
-    } else {
-        String::new()
+/// The table, beside a chart of the figure that the answer is about and of the next ones.
+pub(super) fn overview(overview: &Overview<'_>) -> Markup {
+    let chart = |figure: &Figure| {
+        let cells = overview.titles.iter().zip(&figure.cells);
+        let all = Vec::from_iter(cells.map(|(title, cell)| Bar {
+            label: title.clone(),
+            value: cell.value,
+            text: cell.text.clone(),
+            is_harm: figure.is_harm,
+        }));
+        bars(&figure.label, &all)
     };
-    if counts.is_empty() {
-        "There are no runs.".to_owned()
-    } else {
-        format!("Verdicts of all runs: {}{controls}", counts.join(", "))
+    let charts = (BARS_MAX / overview.titles.len().max(1)).clamp(1, CHARTS_MAX);
+    let figures = overview
+        .figures
+        .iter()
+        .skip(overview.leading_figure)
+        .take(charts);
+    let titled = Titled::new("What differs", overview.table(VARIANTS_MAX));
+    html! {
+        div class="answer" {
+            (table(&titled, TableAttrs::with_id("table-overview")))
+            div { @for figure in figures { (chart(figure)) } }
+        }
+        @for note in overview.audit().iter().chain(&overview.notes) {
+            p class="note" { (with_code(&truncated(note))) }
+        }
     }
 }
 
-/// The overview and its warnings; the findings for each metric and the drift are folded away.
-pub(super) fn section(findings: &ComparisonFindings, alerts: &[String]) -> Markup {
-    let overview = Overview::of(findings, alerts);
-    let warnings: Vec<String> = overview
-        .warnings
-        .iter()
-        .map(|warning| format!("Warning: {warning}."))
-        .collect();
+/// The sentences about each metric, and the drift.
+pub(super) fn findings(findings: &ComparisonFindings) -> Markup {
+    let titled = Titled::new("Drift during the comparison", drift(&findings.drift));
     html! {
-        @for alert in alerts { p class="sentence bad" { strong { (truncated(alert)) } } }
-        @if let Some(audit) = overview.audit() { p class="note" { (audit) } }
-        (
-            table(
-                &Titled::new("Key metrics by variant", overview.table(VARIANTS_MAX)),
-                TableAttrs::with_id("table-overview")
-            )
-        )
-        p class="sentence" { (truncated(&overview.sentence)) }
-        @for note in &overview.notes { p class="note" { (note) } }
-        @if !warnings.is_empty() {
-            (list("warnings", &warnings, "warnings"))
+        @for sentence in findings.summary.iter().take(SENTENCES_MAX) {
+            p class="sentence" { (truncated(sentence)) }
         }
-        @if !findings.summary.is_empty() || !findings.drift.is_empty() {
-            details class="more" {
-                summary { "Findings by metric" }
-                @for sentence in findings.summary.iter().take(SENTENCES_MAX) {
-                    p class="sentence" { (truncated(sentence)) }
-                }
-                (more(findings.summary.len().saturating_sub(SENTENCES_MAX), "sentences"))
-                (
-                    table(
-                        &Titled::new("Drift during the comparison", drift(&findings.drift)),
-                        TableAttrs::with_id("table-drift")
-                    )
-                )
-            }
-        }
+        (more(findings.summary.len().saturating_sub(SENTENCES_MAX), "sentences"))
+        (table(&titled, TableAttrs::with_id("table-drift")))
     }
 }
 

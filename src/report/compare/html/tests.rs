@@ -29,7 +29,6 @@ fn page_of(findings: &ComparisonFindings) -> String {
             runs: Some("runs"),
         },
         &[],
-        &[],
     )
     .unwrap()
 }
@@ -107,11 +106,12 @@ fn the_page_is_readable_without_javascript() {
         "<h1>refresh-rate</h1>",
         "plans/refresh-rate.toml, run order seed 7; varies metadata.max.age.ms; 2 variants, 16 \
          runs, compared with 5s",
-        "Verdicts of all runs: 16 PASS",
+        "<p class=\"verdict verdict-pass\">PASS</p><p class=\"worst\">metadata.max.age.ms: \
+         <code>600s</code> instead of <code>5s</code>",
+        "<figcaption>Metadata rate per 1,000 clients</figcaption>",
         "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is \
          lower than 5s by 198/s",
-        "<ul class=\"warnings\"><li>Warning: latency.p50 drifted.</li><li>Warning: latency.p50 \
-         (baseline) drifted between runs.</li></ul>",
+        "<ul class=\"warnings\"><li>latency.p50 drifted</li></ul>",
         "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first run to \
          the last</td>",
         "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td \
@@ -154,7 +154,6 @@ fn external_runs_have_no_link_and_variants_title_a_page_without_a_plan() {
                 plan: None,
                 runs: None,
             },
-            &[],
             &[],
         )
         .unwrap(),
@@ -216,7 +215,6 @@ fn hostile_names_stay_text() {
             plan: Some(plan),
             runs: Some("runs"),
         },
-        &[],
         &[],
     )
     .unwrap();
@@ -336,11 +334,10 @@ fn an_empty_comparison_has_a_page() {
             runs: None,
         },
         &[],
-        &[],
     )
     .unwrap();
     assert!(
-        page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare.")
+        page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare")
     );
     assert!(!page.contains("<figure"), "there is nothing to draw");
 }
@@ -378,7 +375,7 @@ fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
         "3,000 more runs are",
         "388 more metrics are",
         "800 more sentences are",
-        "801 more warnings are",
+        "800 more warnings are",
     ] {
         assert!(page.contains(omitted), "{omitted} is not mentioned");
     }

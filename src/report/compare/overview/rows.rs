@@ -4,6 +4,7 @@
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement, MetricFinding};
 use crate::analyze::compare::values::value;
+use crate::digits::capitalize;
 
 const ROWS_MAX: usize = 8;
 
@@ -14,27 +15,22 @@ const THROUGHPUT: &str = "records.ok-per-second";
 const READ_THROUGHPUT: &str = "consumers.records-per-second";
 pub(super) const REQUESTS: &str = "metadata-requests.total";
 
+/// The rows of harm have these counts as they were seen.
+const HARM: [(&str, &str); 9] = [
+    ("flow.missing", "inputs without output"),
+    ("flow.duplicated", "inputs with duplicated output"),
+    ("records.lost", "lost records"),
+    ("records.duplicated", "duplicated records"),
+    ("records.out-of-order", "reordered records"),
+    ("records.failed", "failed records"),
+    ("group.skipped", "skipped records"),
+    ("group.output.lost", "lost output records"),
+    ("group.output.duplicated", "duplicated output records"),
+];
+
 /// Metric, windows in order of preference, label, and whether it is a key metric. The most
 /// important come first.
-const LABELLED: [(&str, &[&str], &str, bool); 34] = [
-    ("flow.missing", &["run"], "inputs without output", true),
-    (
-        "flow.duplicated",
-        &["run"],
-        "inputs with duplicated output",
-        true,
-    ),
-    ("records.lost", &["run"], "lost records", false),
-    ("records.duplicated", &["run"], "duplicated records", false),
-    ("records.out-of-order", &["run"], "reordered records", false),
-    ("group.skipped", &["run"], "skipped records", false),
-    ("group.output.lost", &["run"], "lost output records", false),
-    (
-        "group.output.duplicated",
-        &["run"],
-        "duplicated output records",
-        false,
-    ),
+const LABELLED: [(&str, &[&str], &str, bool); 25] = [
     ("group.pause.max", &["run"], "longest consumer pause", true),
     ("group.reprocessed", &["run"], "reprocessed records", true),
     ("group.rebalances", &["run"], "rebalances", false),
@@ -49,7 +45,6 @@ const LABELLED: [(&str, &[&str], &str, bool); 34] = [
     ("group.catch-up.max", &["run"], "time to catch up", false),
     ("outage.max", &["steps", "run"], "longest outage", true),
     ("outage.hang", &["run"], "pairs that never recovered", false),
-    ("records.failed", &["run"], "failed records", true),
     (
         "records.indeterminate",
         &["run"],
@@ -163,6 +158,26 @@ impl OverviewRow<'_> {
         }
     }
 
+    /// A metric without a label keeps its spelling.
+    pub(super) fn title(&self) -> String {
+        if self.label.starts_with("p99") || self.label == self.finding.name.to_string() {
+            self.label.clone()
+        } else {
+            capitalize(&self.label)
+        }
+    }
+
+    /// The table leaves out what is equal in all variants, and what it has as harm.
+    pub(super) fn has_own_row(&self) -> bool {
+        let variants = self.finding.variants.len();
+        let is_equal = variants > 1 && (1..variants).all(|at| self.median(at) == self.median(0));
+        !self.is_harm() && (self.differs() || !is_equal)
+    }
+
+    fn is_harm(&self) -> bool {
+        HARM.iter().any(|(metric, _)| *metric == self.metric)
+    }
+
     pub(super) fn is_calculated(&self) -> bool {
         self.metric == LONG_RUN_RATE
     }
@@ -187,7 +202,7 @@ impl OverviewRow<'_> {
         }
     }
 
-    fn differs(&self) -> bool {
+    pub(super) fn differs(&self) -> bool {
         (1..self.finding.variants.len()).any(|variant| self.change(variant).is_some())
     }
 
@@ -217,8 +232,10 @@ fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
         finding.variants.iter().any(|stats| stats.median.is_some())
             && !is_superseded(findings, finding)
     };
-    let rows = LABELLED
+    let harm = HARM.map(|(metric, label)| (metric, &["run"][..], label, false));
+    let rows = harm
         .into_iter()
+        .chain(LABELLED)
         .filter_map(|(metric, windows, label, is_key)| {
             let finding = windows
                 .iter()
@@ -255,6 +272,7 @@ pub(super) fn select(
                 || (row.is_key || has_too_few_runs) && row.is_notable()
         });
     unchanged.retain(|row| row.is_key);
+    rows.retain(|row| row.differs() || !row.is_harm());
     if rows.iter().any(|row| row.metric == "growth.cached.max") {
         rows.retain(|row| row.metric != "layer.client-cache.max");
     }

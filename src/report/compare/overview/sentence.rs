@@ -28,8 +28,8 @@ pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
         "a"
     };
     Some(format!(
-        "Too few runs to establish a difference: {article} variant has {has} and needs {needed} \
-         (--repeat {needed})."
+        "To establish a difference in a measurement, use --repeat {needed}; {article} variant has \
+         {has}."
     ))
 }
 
@@ -37,6 +37,7 @@ pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
 pub(super) fn trade_off(
     findings: &ComparisonFindings,
     rows: &[OverviewRow<'_>],
+    titles: &[String],
     has_too_few_runs: bool,
 ) -> Option<String> {
     let is_established = |row: &&OverviewRow<'_>| !(has_too_few_runs && row.is_calculated());
@@ -70,13 +71,13 @@ pub(super) fn trade_off(
     });
     let effect = match (gains, costs) {
         (Some(gains), Some(costs)) => format!("{gains}, but {costs}"),
-        (Some(gains), None) => format!("{gains}; these runs establish no cost"),
-        (None, Some(costs)) => format!("{costs}; these runs establish no benefit"),
+        (Some(gains), None) => format!("{gains}, at no established cost"),
+        (None, Some(costs)) => format!("{costs}, for no established benefit"),
         (None, None) => neutral?,
     };
     Some(format!(
-        "Compared with {}, variant {} {effect}.",
-        findings.variants[0].name, findings.variants[variant].name
+        "`{}` instead of `{}` {effect}",
+        titles[variant], titles[0]
     ))
 }
 
@@ -100,17 +101,5 @@ fn clause(row: &OverviewRow<'_>, variant: usize, delta: f64) -> String {
             row.label,
             value(unit, delta.abs())
         ),
-    }
-}
-
-/// The sentence of a comparison that has enough runs and no difference, or nothing to compare.
-pub(super) fn no_difference(findings: &ComparisonFindings) -> &'static str {
-    match findings.variants.len() {
-        0 => "There is nothing to compare.",
-        1 => "There is only one variant, so there is nothing to compare. Add --vary.",
-        _ => {
-            "No difference is significant; the full tables give the smallest that these runs could \
-             detect."
-        }
     }
 }

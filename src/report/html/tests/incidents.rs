@@ -104,6 +104,7 @@ fn a_fix_stays_text() {
         let new_value = Some(text());
         let command = Some(text());
         findings.problems[0].fixes = vec![Advice {
+            command_seconds: None,
             setting: text(),
             value,
             new_value,

@@ -262,6 +262,12 @@ impl Manifest {
             .unwrap_or(variants)
     }
 
+    /// The runs without the controls, which a single round had before 2.0.0.
+    fn rounds(&self) -> impl Iterator<Item = (Role, usize)> {
+        let rounds = self.runs.iter().filter(|run| run.role != Role::Control);
+        rounds.map(|run| (run.role, run.variant))
+    }
+
     /// Describes how the started comparison `stored` differs from this one; `None` if it is the
     /// same and can be resumed.
     pub(crate) fn differs(&self, stored: &Self) -> Option<String> {
@@ -285,7 +291,7 @@ impl Manifest {
             return Some(format!("--seed {}", stored.seed));
         }
         let is_same = self.variants == stored.variants
-            && self.runs == stored.runs
+            && self.rounds().eq(stored.rounds())
             && self.one_cluster == stored.one_cluster;
         (!is_same).then(|| {
             format!(

@@ -37,7 +37,7 @@ fn cost(setting: &str, results: &Results) -> (&'static str, f64) {
     }
 }
 
-/// The runs of a comparison: three with the original value, counting the controls, and one with the
+/// The runs of a comparison: four with the original value, counting the controls, and two with the
 /// suggested one.
 fn runs(out: &Path) -> [Vec<Results>; 2] {
     let manifest: serde_json::Value =
@@ -72,14 +72,9 @@ async fn every_suggested_change_helps() {
     });
     let outcomes = in_pairs(jobs.collect(), |(scenario, setting)| {
         let folder = tempfile::tempdir().unwrap();
-        let output = suggested(
-            scenario,
-            setting,
-            folder.path(),
-            "--repeat 1 --out out --quiet",
-        )
-        .output()
-        .unwrap();
+        let output = suggested(scenario, setting, folder.path(), 2, "--out out --quiet")
+            .output()
+            .unwrap();
         eprintln!("{}", text(&output));
         let [before, after] = runs(&folder.path().join("out")).map(|runs| {
             runs.iter()
@@ -96,7 +91,12 @@ async fn every_suggested_change_helps() {
             name(scenario),
             output.status
         ));
-        (helps && output.status.success(), name(scenario), setting)
+        // A plan can fail for another reason, with both values.
+        (
+            helps && matches!(output.status.code(), Some(0 | 1)),
+            name(scenario),
+            setting,
+        )
     });
     assert!(
         !outcomes.is_empty() && outcomes.iter().all(|(helps, ..)| *helps),

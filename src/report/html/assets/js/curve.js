@@ -34,8 +34,9 @@ function curve(plot, data) {
   const points = data.curve ?? [];
   const isDrawn = (cost, time) => points.some((point) => isKnown(point[cost.key]) && isKnown(point[time.key]));
   const costs = COSTS.filter((cost) => TIMES.some((time) => isDrawn(cost, time)));
-  const times = TIMES.filter((time) => costs.some((cost) => isDrawn(cost, time)));
-  if (costs.length === 0) return "No variant has both a cost and a time, so there is no curve to draw.";
+  const took = (time) => points.some((point) => point[time.key]?.median > 0);
+  const times = TIMES.filter((time) => took(time) && costs.some((cost) => isDrawn(cost, time)));
+  if (times.length === 0) return "No variant has both a cost and a time, so there is no curve to draw.";
   const chart = new TradeOff(points, times);
   if (costs.length > 1)
     plot.append(
@@ -215,7 +216,8 @@ class TradeOff {
   labels(area) {
     const taken = this.marks.map((mark) => ({ left: mark.x - 6, right: mark.x + 6, top: mark.y - 6, bottom: mark.y + 6 }));
     const texts = this.marks.flatMap((mark) => {
-      const text = shorten(mark.cell, 24);
+      // A value such as 10s would otherwise look like the time of its point.
+      const text = `with ${shorten(mark.cell, 24)}`;
       const width = widthOf(text);
       const places = [-12, 12, -26, 26].flatMap((down) => [
         { left: mark.x + 9, top: mark.y + down - LABEL_PX / 2 },

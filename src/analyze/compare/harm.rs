@@ -1,0 +1,334 @@
+//! The harm that each variant had, from its runs' lists of problems. Counts are stated as they were
+//! seen, and need no test of significance.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::checks::is_usable;
+use super::runs::{RunMetrics, VariantRuns};
+use crate::analyze::count::Count;
+use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Incident;
+use crate::analyze::problems::{Key, Kind, Problem};
+use crate::judge::cause::Cause;
+use crate::model::{GroupMetric, MetricId};
+
+/// The causes of an outage that lie in the client.
+const CLIENT_CAUSES: [Cause; 6] = [
+    Cause::StaleClientMetadata,
+    Cause::StaleAddress,
+    Cause::SequenceStuck,
+    Cause::RequestLoop,
+    Cause::FetchStalled,
+    Cause::ApplicationStalled,
+];
+
+/// The worst first. The names are an interface: `compare.json` holds them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum HarmKind {
+    Lost,
+    Skipped,
+    /// An estimate, in records. It includes failed records, of which the wire shows only a part.
+    Shortfall,
+    /// Also the records that an application dropped.
+    Failed,
+    Crashes,
+    Hangs,
+    Reordered,
+    Duplicated,
+    FailedChecks,
+    ClientBugs,
+    /// Counts clients.
+    FailedRequests,
+    /// Counts clients.
+    Lag,
+    /// The longest outage whose main cause was in the client, in milliseconds.
+    ClientOutage,
+    LoggedErrors,
+}
+
+/// The harm of one run.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct RunHarm {
+    entries: Vec<Entry>,
+    /// The counts that the run could not complete.
+    uncounted: Vec<Key>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Entry {
+    kind: HarmKind,
+    key: Key,
+    clients: Vec<String>,
+    count: Count,
+    affects_verdict: bool,
+}
+
+/// One kind of harm in all variants.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct HarmFinding {
+    pub(crate) kind: HarmKind,
+    /// Those that had it in any run.
+    pub(crate) clients: BTreeSet<String>,
+    /// Whether records went missing, or a run did not pass because of it.
+    #[serde(skip)]
+    pub(crate) is_serious: bool,
+    #[serde(rename = "cells")]
+    pub(crate) variants: Vec<VariantHarm>,
+}
+
+/// One kind of harm in the runs of a variant. Controls count, and so does an unusable run that had
+/// the harm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct VariantHarm {
+    pub(crate) runs: usize,
+    pub(crate) harmed_runs: usize,
+    /// The smallest count of a run.
+    pub(crate) min: u64,
+    pub(crate) max: u64,
+    /// Otherwise the counts are lower bounds, and 0 is unknown.
+    pub(crate) is_exact: bool,
+}
+
+impl RunHarm {
+    pub(crate) fn of(findings: &Findings) -> Self {
+        let mut entries = Vec::new();
+        for problem in &findings.problems {
+            for (kind, count) in amounts(problem, findings) {
+                entries.push(Entry {
+                    kind,
+                    // A shortfall is estimated even where failed records cannot be counted.
+                    key: match kind {
+                        HarmKind::Shortfall => Key::Remark,
+                        _ => problem.key.clone(),
+                    },
+                    clients: problem.clients.clone(),
+                    count,
+                    affects_verdict: !problem.reasons.is_empty(),
+                });
+            }
+        }
+        // Logged errors are mostly observations of another problem.
+        for app in &findings.apps {
+            let errors = app.logged.iter().filter(|lines| lines.is_error);
+            let count = errors.fold(0_u64, |sum, lines| sum.saturating_add(lines.count));
+            entries.push(Entry::new(
+                HarmKind::LoggedErrors,
+                &app.name,
+                Count::at_least(count),
+            ));
+        }
+        entries.extend(client_outage(&findings.incidents));
+        entries.retain(|entry| entry.count.at_least > 0);
+        Self {
+            entries,
+            uncounted: findings.uncounted.clone(),
+        }
+    }
+
+    fn of_kind(&self, kind: HarmKind) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(move |entry| entry.kind == kind)
+    }
+
+    /// `compared` has what any run of the comparison had of this kind.
+    fn count(&self, kind: HarmKind, compared: &[&Entry]) -> Count {
+        let mut by_clients: BTreeMap<&[String], Count> = BTreeMap::new();
+        for entry in self.of_kind(kind) {
+            let is_of_records = entry.key.metric().is_some();
+            by_clients
+                .entry(&entry.clients)
+                .and_modify(|known| {
+                    // Two problems of a client can be about the same records.
+                    *known = if is_of_records {
+                        Count::at_least(known.at_least.max(entry.count.at_least))
+                    } else {
+                        *known + entry.count
+                    };
+                })
+                .or_insert(entry.count);
+        }
+        let mut total: Count = by_clients.into_values().sum();
+        total.is_exact &= !compared
+            .iter()
+            .any(|entry| self.uncounted.contains(&entry.key));
+        // The shortfall of a writer that has crashed or hung is not estimated.
+        if kind == HarmKind::Shortfall {
+            let has_stopped =
+                |entry: &Entry| matches!(entry.kind, HarmKind::Crashes | HarmKind::Hangs);
+            total.is_exact &= !self.entries.iter().any(has_stopped);
+        }
+        total
+    }
+}
+
+#[cfg(test)]
+impl RunHarm {
+    /// Harm to the client `billing`. A count that is not exact is also uncounted.
+    pub(crate) fn add_sample(&mut self, kind: HarmKind, count: Count) {
+        let key = Key::Records(MetricId::RecordsFailedPercent, format!("{kind:?}"));
+        if !count.is_exact {
+            self.uncounted.push(key.clone());
+        }
+        if count.at_least > 0 {
+            self.entries.push(Entry {
+                key,
+                ..Entry::new(kind, "billing", count)
+            });
+        }
+    }
+}
+
+impl Entry {
+    fn new(kind: HarmKind, client: &str, count: Count) -> Self {
+        Self {
+            kind,
+            key: Key::Remark,
+            clients: vec![client.to_owned()],
+            count,
+            affects_verdict: false,
+        }
+    }
+}
+
+fn amounts(problem: &Problem, findings: &Findings) -> Vec<(HarmKind, Count)> {
+    let once = Count::exactly(1);
+    let records = problem.records.unwrap_or(Count::UNKNOWN);
+    let is_skipped = problem.key.metric() == Some(MetricId::Group(GroupMetric::Skipped));
+    let main = match problem.kind {
+        Kind::Lost if is_skipped => Some((HarmKind::Skipped, records)),
+        Kind::Lost => Some((HarmKind::Lost, records)),
+        Kind::Failed if problem.records.is_some() => Some((HarmKind::Failed, records)),
+        Kind::Failed | Kind::FailedRequests => Some((HarmKind::FailedRequests, once)),
+        Kind::Crash => Some((
+            HarmKind::Crashes,
+            Count::exactly(crashes(problem, findings)),
+        )),
+        Kind::Hang => Some((HarmKind::Hangs, once)),
+        Kind::Reordered => Some((HarmKind::Reordered, records)),
+        Kind::Duplicated => Some((HarmKind::Duplicated, records)),
+        Kind::NotMet => Some((HarmKind::FailedChecks, once)),
+        Kind::ClientBug => Some((HarmKind::ClientBugs, once)),
+        Kind::Lag => Some((HarmKind::Lag, once)),
+        Kind::EndedEarly
+        | Kind::Unknown
+        | Kind::Shortfall
+        | Kind::Outage
+        | Kind::Deleted
+        | Kind::LoggedErrors
+        | Kind::Warnings => None,
+    };
+    // A problem of failed records can have a shortfall too.
+    let shortfall = problem
+        .estimated_records
+        .map(|records| (HarmKind::Shortfall, Count::exactly(records)));
+    main.into_iter().chain(shortfall).collect()
+}
+
+fn crashes(problem: &Problem, findings: &Findings) -> u64 {
+    let apps = findings
+        .apps
+        .iter()
+        .filter(|app| problem.concerns(&app.name));
+    let exits = apps.flat_map(|app| &app.exits);
+    exits.filter(|exit| exit.what.is_crash).count().max(1) as u64
+}
+
+fn client_outage(incidents: &[Incident]) -> Option<Entry> {
+    let (client, longest) = incidents
+        .iter()
+        .flat_map(|incident| &incident.by_client)
+        .filter(|(_, incident)| CLIENT_CAUSES.contains(&incident.cause))
+        .max_by_key(|(_, incident)| incident.longest_outage_ms)?;
+    let ms = Count::exactly(longest.longest_outage_ms.unsigned_abs());
+    Some(Entry::new(HarmKind::ClientOutage, client, ms))
+}
+
+/// One finding for each kind of harm that any run had, the worst first.
+pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
+    let mut by_kind: BTreeMap<HarmKind, Vec<&Entry>> = BTreeMap::new();
+    for run in variants.iter().flat_map(|variant| &variant.runs) {
+        for entry in &run.harm.entries {
+            by_kind.entry(entry.kind).or_default().push(entry);
+        }
+    }
+    let mut findings = Vec::new();
+    for (kind, entries) in by_kind {
+        let mut of_variants = Vec::new();
+        for variant in variants.iter().filter(|variant| !variant.is_control) {
+            let with_controls = variants.iter().filter(|other| other.name == variant.name);
+            let runs = with_controls.flat_map(|other| &other.runs);
+            of_variants.push(VariantHarm::of(runs, kind, &entries));
+        }
+        let mut clients = BTreeSet::new();
+        clients.extend(
+            entries
+                .iter()
+                .flat_map(|entry| entry.clients.iter().cloned()),
+        );
+        let misses_records = kind <= HarmKind::Failed;
+        findings.push(HarmFinding {
+            kind,
+            clients,
+            is_serious: misses_records || entries.iter().any(|entry| entry.affects_verdict),
+            variants: of_variants,
+        });
+    }
+    // If every variant had such an outage, its length is a measurement like any other.
+    findings.retain(|found| {
+        found.kind != HarmKind::ClientOutage || found.variants.iter().any(|harm| harm.max == 0)
+    });
+    findings
+}
+
+impl VariantHarm {
+    fn of<'a>(
+        runs: impl Iterator<Item = &'a RunMetrics>,
+        kind: HarmKind,
+        compared: &[&Entry],
+    ) -> Self {
+        let mut counts = Vec::new();
+        for run in runs {
+            let count = run.harm.count(kind, compared);
+            if is_usable(run) || count.at_least > 0 {
+                counts.push(count);
+            }
+        }
+        let proven = || counts.iter().map(|count| count.at_least);
+        Self {
+            runs: counts.len(),
+            harmed_runs: proven().filter(|count| *count > 0).count(),
+            min: proven().min().unwrap_or(0),
+            max: proven().max().unwrap_or(0),
+            is_exact: !counts.is_empty() && counts.iter().all(|count| count.is_exact),
+        }
+    }
+
+    /// The harm in the runs of both.
+    pub(crate) fn merged(self, other: Self) -> Self {
+        Self {
+            runs: self.runs + other.runs,
+            harmed_runs: self.harmed_runs + other.harmed_runs,
+            min: self.min.min(other.min),
+            max: self.max.max(other.max),
+            is_exact: self.is_exact && other.is_exact,
+        }
+    }
+}
+
+impl HarmFinding {
+    pub(crate) fn is_of_records(&self) -> bool {
+        use HarmKind::{Duplicated, Failed, Lost, Reordered, Shortfall, Skipped};
+        matches!(
+            self.kind,
+            Lost | Skipped | Failed | Reordered | Duplicated | Shortfall
+        )
+    }
+
+    /// Whether one variant had it in every run, and another in none.
+    pub(crate) fn separates_variants(&self) -> bool {
+        let with_runs = || self.variants.iter().filter(|variant| variant.runs > 0);
+        with_runs().any(|variant| variant.min > 0) && with_runs().any(|variant| variant.max == 0)
+    }
+}
