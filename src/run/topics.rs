@@ -21,7 +21,7 @@ use crate::fault::operation;
 use crate::fault::operation::TimedStep;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{
-    Admin, AdminError, ClusterView, End, NewTopic, Placement, rejects_placement,
+    Admin, AdminError, ClusterView, Election, End, NewTopic, Placement, rejects_placement,
 };
 use crate::model::TopicSpec;
 use crate::ordering::{CollectTree, Tree};
@@ -363,7 +363,38 @@ pub(super) fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
         .collect()
 }
 
-/// Polls until `problem` returns `None`.
+/// Polls until `problem` returns `None`. Gives the internal topics their preferred leaders.
+/// Otherwise a fault of an earlier run would have moved the coordinators, and the same fault would
+/// meet none in this run.
+pub(super) async fn restore_coordinators(admin: &Admin, nodes: &[Node]) -> Result<(), RunError> {
+    let view = admin.metadata(None).await.map_err(TopicsError::from)?;
+    let listeners = listeners(nodes);
+    for topic in view.topics.iter().filter(|topic| topic.is_internal) {
+        let name = &topic.name;
+        let partitions = Vec::from_iter(topic.partitions.iter().map(|view| view.partition));
+        let moved = |view: &ClusterView| {
+            let mut partitions = view.topics.iter().flat_map(|topic| &topic.partitions);
+            let moved = partitions.find(|view| view.leader.as_ref() != view.replicas.first())?;
+            Some(format!(
+                "{name}/{} does not have its preferred leader",
+                moved.partition
+            ))
+        };
+        until_none(partitions.len() as u32, async || {
+            let problem = in_views(admin, &listeners, std::slice::from_ref(name), moved).await?;
+            match admin
+                .elect_leaders(Election::Preferred, name, &partitions)
+                .await
+            {
+                Ok(_) => Some(problem),
+                Err(error) => Some(format!("{problem}: {error}")),
+            }
+        })
+        .await?;
+    }
+    Ok(())
+}
+
 async fn until_none(
     partitions: u32,
     problem: impl AsyncFn() -> Option<String>,

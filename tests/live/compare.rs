@@ -1,4 +1,4 @@
-//! A comparison that is interrupted twice and then completed.
+//! A comparison that is interrupted twice and then completed, and the state between its runs.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -94,6 +94,45 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
         );
     }
     assert_results(Path::new(out), &repeat_late_runs(out, table));
+}
+
+#[tokio::test]
+async fn a_comparison_gives_each_run_the_same_coordinator() {
+    const PLAN: &str = r#"
+name = "coordinator"
+cluster = { nodes = 3 }
+topic = [{ name = "orders", partitions = 1, replication = 3 }]
+producers = [{ name = "feed", topics = ["orders"], rate = "5/s" }]
+consumer-groups = [{ name = "billing", topics = ["orders"] }]
+phases = { warmup = "3s", steady = "2s", recovery = "10s" }
+step = [{ at = "0s", stop = { broker = "coordinator-of(billing)" } }]
+"#;
+    let _turn = support::turn(3).await;
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("out");
+    let mut compare = chaos(&[
+        "compare",
+        "--vary",
+        "linger.ms=0,5",
+        "--repeat",
+        "1",
+        "--out",
+    ]);
+    let output = compare
+        .arg(&out)
+        .arg(plans::write(folder.path(), PLAN))
+        .output()
+        .unwrap();
+    let runs = std::fs::read_dir(out.join("runs")).unwrap();
+    let stopped = Vec::from_iter(
+        runs.map(|run| run_json(&run.unwrap().path())["steps"][0]["nodes"][0].clone()),
+    );
+    assert!(
+        stopped.len() == 2 && stopped[0].is_number(),
+        "{}",
+        text(&output)
+    );
+    assert_eq!(stopped[0], stopped[1]);
 }
 
 /// Returns the last summary. `--again` discards every run that is UNKNOWN, so each run must have
