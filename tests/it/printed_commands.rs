@@ -109,6 +109,32 @@ fn the_comparisons_that_stored_runs_suggest_are_accepted() {
     }
 }
 
+/// The file lacks what `--set` has added to the plan of the run.
+#[test]
+fn a_suggested_comparison_repeats_each_override_so_that_the_file_accepts_it() {
+    let stored = unpack("runs/rolling-kill");
+    let working = working_directory();
+    let events = stored.path().join("facts.jsonl");
+    let recorded = fs::read_to_string(&events).unwrap();
+    let (first, rest) = recorded.split_once('\n').unwrap();
+    let mut started: Value = serde_json::from_str(first).unwrap();
+    let [path, plan] = ["plan_path", "plan_text"].map(|key| started[key].as_str().unwrap());
+    write_plan(working.path(), path, plan);
+
+    let mut changed: toml_edit::DocumentMut = plan.parse().unwrap();
+    changed["cluster"]["config"]["opts"] = toml_edit::value("-Xint");
+    started["plan_text"] = format!("{changed}\n# From --set: cluster.config.opts=-Xint\n").into();
+    fs::write(&events, format!("{started}\n{rest}")).unwrap();
+    let json = Replay::read(stored.path()).unwrap().json().unwrap();
+    let mut commands = BTreeSet::new();
+    add_commands(&serde_json::from_str(&json).unwrap(), &mut commands);
+    assert!(!commands.is_empty());
+    for command in commands {
+        assert!(command.contains("=-Xint"), "{command}");
+        assert_dry_run(working.path(), &command);
+    }
+}
+
 #[test]
 fn the_plans_of_stored_findings_are_accepted() {
     for (archive, file) in [

@@ -80,7 +80,8 @@ pub(crate) fn shortest_path(plan: &Table, written: &str) -> String {
     let found = path::read(&name)
         .ok()
         .and_then(|short| full_path(plan, short).ok());
-    if found == Some(in_config(section, &name)) {
+    // A name that Kafka does not define is found only where it is set, which may be by this path.
+    if has_property(section, &name) && found == Some(in_config(section, &name)) {
         name
     } else {
         unquoted(&path)
@@ -237,6 +238,11 @@ mod tests {
         let path = "producers.p.config.\"linger.ms\"";
         let shortest = |plan: &str| shortest_path(&plan.parse().unwrap(), path);
         assert_eq!(shortest(PRODUCERS), "linger.ms");
+        let with_options = "cluster = { config = { opts = '-Xint' } }".parse().unwrap();
+        assert_eq!(
+            shortest_path(&with_options, "cluster.config.opts"),
+            "cluster.config.opts"
+        );
         for plan in [
             &format!("{PRODUCERS}{APP}"),
             "producers = [{ name = 'p' }, { name = 'q' }]",
