@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 
@@ -59,11 +60,39 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
     Ok(loaded)
 }
 
-/// All that the content of a group is made from, apart from what its files hold.
+/// The records of a group as the plan describes them, and the state of their files.
 #[derive(PartialEq)]
-struct Source {
+struct Definition {
     directory: PathBuf,
     content: ContentSpec,
+    /// The size and the time of the last change. `None` for a file that cannot be read.
+    files: Vec<Option<(u64, SystemTime)>>,
+}
+
+impl Definition {
+    fn of(plan: &Scenario, content: &ContentSpec) -> Self {
+        let directory = plan.directory();
+        let values = match &content.value {
+            ValueSpec::Template(_) => None,
+            ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) => Some(path),
+        };
+        let schema = content.schema.as_ref().map(|schema| &schema.schema_file);
+        let state = |path: &String| {
+            let metadata = directory.join(path).metadata().ok()?;
+            Some((metadata.len(), metadata.modified().ok()?))
+        };
+        Self {
+            files: values.into_iter().chain(schema).map(state).collect(),
+            content: content.clone(),
+            directory,
+        }
+    }
+}
+
+/// All that the content of a group is made from.
+#[derive(PartialEq)]
+struct Source {
+    definition: Definition,
     group: String,
     producers: u32,
     topics: usize,
@@ -74,13 +103,12 @@ struct Source {
 /// last.
 static LAST_READ: Mutex<Option<(Vec<Source>, Contents)>> = Mutex::new(None);
 
-/// The contents that a child process has validated for this command, with their plans' directories.
-static VALIDATED: Mutex<Vec<(PathBuf, ContentSpec)>> = Mutex::new(Vec::new());
+/// What a child process has validated for this command.
+static VALIDATED: Mutex<Vec<Definition>> = Mutex::new(Vec::new());
 
 fn read(plan: &Scenario) -> Result<Contents, EngineError> {
     let sources = Vec::from_iter(plan.contents().map(|(group, content)| Source {
-        directory: plan.directory(),
-        content: content.clone(),
+        definition: Definition::of(plan, content),
         group: group.name.clone(),
         producers: group.count,
         topics: group.topics.len(),
@@ -110,8 +138,8 @@ fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
         let Some(schema) = &content.schema else {
             continue;
         };
-        let source = (plan.directory(), content.clone());
-        if VALIDATED.lock().contains(&source) {
+        let definition = Definition::of(plan, content);
+        if VALIDATED.lock().contains(&definition) {
             continue;
         }
         let task = Task::Records {
@@ -130,7 +158,7 @@ fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
             }
         })?;
         if was_tried {
-            VALIDATED.lock().push(source);
+            VALIDATED.lock().push(definition);
         }
         are_valid &= was_tried;
     }
