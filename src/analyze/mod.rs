@@ -83,6 +83,7 @@ use crate::analyze::metrics::MetricSource;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
 use crate::analyze::parts::RunPart;
 use crate::ids::{BrokerId, TopicName};
+use crate::model::ProducerSpec;
 use crate::record::apps::app_of_reader;
 use crate::record::course::{RunEvent, Watched};
 use crate::record::error_sums::ErrorLedger;
@@ -228,6 +229,12 @@ impl Analysis {
     #[must_use]
     pub fn run(&self) -> Option<&RunStarted> {
         self.run.as_deref()
+    }
+
+    /// `None` for a template, and for a file whose sizes the run did not record.
+    fn mean_value_bytes(&self, group: &ProducerSpec) -> Option<f64> {
+        let of_file = || self.run()?.file_value_bytes.get(&group.name).copied();
+        group.mean_value_bytes().or_else(of_file)
     }
 
     /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have

@@ -55,14 +55,19 @@ pub(super) fn read(path: &Path) -> anyhow::Result<CommandConfig> {
 pub(super) fn report_unused(path: &Path, settings: &ClientSettings) -> io::Result<()> {
     let transactions = "a run has its own transactional IDs, and writes in transactions only if \
                         its producers have a `transaction` table";
-    for (severity, names, reason) in [
+    let set_by_run = settings
+        .set_by_run
+        .iter()
+        .map(|(reason, names)| ("note", names, *reason));
+    let others = [
         ("warning", &settings.transactional, transactions),
         (
             "note",
             &settings.unknown,
             "no Kafka client has such a property",
         ),
-    ] {
+    ];
+    for (severity, names, reason) in others.into_iter().chain(set_by_run) {
         let names = Vec::from_iter(names.iter().take(NAMES_SHOWN_MAX).map(String::as_str));
         if !names.is_empty() {
             let (path, names) = (path.display(), list(&names));

@@ -1,14 +1,14 @@
 //! `chaos report DIR...`: regenerates a run's summary and HTML report from its events. Also works
 //! for interrupted or killed runs, and for benchmarks.
 
+use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-
-use anyhow::Context;
 
 use super::view::ViewArgs;
 use super::{Exit, UsageError, bench, junit};
 use crate::digits::joined;
+use crate::report::bench::PAGE;
 use crate::report::bench::stored::StoredBench;
 use crate::report::html::REPORT;
 use crate::report::junit::document;
@@ -58,7 +58,7 @@ pub(super) fn run(
     for (at, dir) in args.dirs.iter().enumerate() {
         let gap = if at == 0 { "" } else { "\n\n" };
         if StoredBench::is_in(dir) {
-            let (exit, text) = benchmark(dir, args, colour)?;
+            let (exit, text) = benchmark(dir, args, warnings, colour)?;
             exits.push(exit);
             if args.json {
                 files.push(text);
@@ -93,7 +93,8 @@ pub(super) fn run(
                 "{gap}{}",
                 run.view(
                     args.view.view(),
-                    !args.no_html && write_page(&run, warnings),
+                    !args.no_html
+                        && is_page_written(&run.write_page(), REPORT, run.folder(), warnings),
                     colour
                 )
             )?;
@@ -118,7 +119,12 @@ pub(super) fn run(
 }
 
 /// The exit code that a benchmark had, and its summary or its JSON.
-fn benchmark(dir: &Path, args: &ReportArgs, colour: bool) -> anyhow::Result<(Exit, String)> {
+fn benchmark(
+    dir: &Path,
+    args: &ReportArgs,
+    warnings: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<(Exit, String)> {
     if args.junit.is_some() || args.view.view() != View::Screen {
         let runs = dir.join(RUNS);
         return Err(UsageError(format!(
@@ -134,25 +140,23 @@ fn benchmark(dir: &Path, args: &ReportArgs, colour: bool) -> anyhow::Result<(Exi
     if args.json {
         return Ok((exit, stored.json.clone()));
     }
-    if !args.no_html {
-        report
-            .write_page(dir)
-            .context("cannot update the benchmark's page; add --no-html")?;
-    }
-    let folder_with_page = (!args.no_html).then_some(dir);
-    Ok((exit, report.text(folder_with_page, Style { colour })))
+    let has_page = !args.no_html && is_page_written(&report.write_page(dir), PAGE, dir, warnings);
+    Ok((exit, report.text(has_page.then_some(dir), Style { colour })))
 }
 
-/// Writes the HTML report. Returns whether that succeeded.
-fn write_page(run: &Replay, warnings: &mut dyn Write) -> bool {
-    let written = run.write_page();
-    if let Err(error) = &written {
+/// The summary is still printed if the directory is read-only.
+fn is_page_written<T>(
+    written: &Result<T, impl Display>,
+    page: &str,
+    dir: &Path,
+    warnings: &mut dyn Write,
+) -> bool {
+    if let Err(error) = written {
         // A failure to write the warning cannot be reported.
         let _ = writeln!(
             warnings,
-            "warning: cannot update {} in {}: {error}",
-            REPORT,
-            run.folder().display()
+            "warning: cannot update {page} in {}: {error}",
+            dir.display()
         );
     }
     written.is_ok()

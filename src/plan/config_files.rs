@@ -194,6 +194,8 @@ pub(crate) struct ClientSettings {
     /// The value of `existing.command-config`. `None` if the file has no client setting.
     pub(crate) copy: Option<toml::Value>,
     pub(crate) transactional: Vec<String>,
+    /// The names for which a run chooses its own value, by the reason.
+    pub(crate) set_by_run: BTreeMap<&'static str, Vec<String>>,
     /// The names that no client has.
     pub(crate) unknown: Vec<String>,
 }
@@ -207,6 +209,10 @@ impl ClientSettings {
             match command_config::role(&entry.name) {
                 Role::Setting => _ = lines.insert(entry.line.to_string(), copied(entry)),
                 Role::NotForClients => {}
+                Role::SetByRun(reason) => {
+                    let names = settings.set_by_run.entry(reason).or_default();
+                    names.push(entry.name.clone());
+                }
                 Role::Transactional => settings.transactional.push(entry.name.clone()),
                 Role::Unknown => settings.unknown.push(entry.name.clone()),
             }

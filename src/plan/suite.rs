@@ -602,6 +602,29 @@ mod tests {
         Ok(build("suite.toml", options)?.plan)
     }
 
+    #[test]
+    fn the_feed_gets_the_settings_of_the_command_config_but_waits_for_all_replicas() {
+        use crate::plan::config_files::ClientSettings;
+        let settings = ClientSettings::from_text("client", "acks=0\ncompression.type=gzip\n");
+        let mut additions = crate::plan::existing::Additions {
+            command_config: settings.copy,
+            ..Default::default()
+        };
+        additions.cluster.cluster_id = "cluster".to_owned();
+        additions.cluster.brokers = [1, 2, 3].map(crate::ids::BrokerId).to_vec();
+        let text = format!(
+            "name = 'suite'\n{}{}",
+            "[[topic]]\nname = 'orders'\npartitions = 1\nreplication = 3\n",
+            producers("feed", &["orders"], KEYS, "")
+        );
+        let plan = crate::plan::read("suite.toml", &additions.apply(&text));
+        let config = &plan.unwrap().plan.producers[0].config;
+        assert_eq!(
+            [&config["acks"], &config["compression.type"]],
+            ["all", "gzip"]
+        );
+    }
+
     fn steps_of(plan: &Scenario, fault: &str) -> Vec<toml::Value> {
         let written: toml::Table = plan.source.text.parse().unwrap();
         written["step"]

@@ -3,19 +3,29 @@
 //! One file serves all of a user's tools, so it can have the settings of producers and consumers,
 //! the credentials, and the IDs of the user's real clients.
 
-use super::{Scope, consumer_config, is_security, producer_config};
+use super::{Scope, is_security};
 use crate::model::EngineKind;
 use crate::model::secret::is_secret;
 
 const PRODUCER: Scope = Scope::Producer(EngineKind::Java);
 const CONSUMER: Scope = Scope::Consumer(EngineKind::Java);
 
+const IDS: [&str; 5] = [
+    "bootstrap.servers",
+    "metadata.broker.list",
+    "client.id",
+    "group.id",
+    "group.instance.id",
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// It applies to the clients that have it.
     Setting,
-    /// It secures the connection, or the run chooses its own value.
+    /// It secures the connection, or identifies the user's cluster or real clients.
     NotForClients,
+    /// The run chooses its own value, for this reason.
+    SetByRun(&'static str),
     /// With the user's `transactional.id`, a run would fence the user's real producer.
     Transactional,
     Unknown,
@@ -23,29 +33,18 @@ pub(crate) enum Role {
 
 pub(crate) fn role(written: &str) -> Role {
     let names = [PRODUCER, CONSUMER].map(|scope| scope.canonical(written, "").0);
-    let is_for_run = |name: &String| {
-        is_security(name)
-            || is_secret(name)
-            || PRODUCER.set_by_run(name).is_some()
-            || name == "group.instance.id"
-    };
+    let is_private =
+        |name: &String| is_security(name) || is_secret(name) || IDS.contains(&name.as_str());
     if names.iter().any(|name| name.starts_with("transaction")) {
         Role::Transactional
-    } else if names.iter().any(is_for_run) {
+    } else if names.iter().any(is_private) {
         Role::NotForClients
-    } else if is_for(PRODUCER, &names[0]) || is_for(CONSUMER, &names[1]) {
+    } else if let Some(reason) = names.iter().find_map(|name| PRODUCER.set_by_run(name)) {
+        Role::SetByRun(reason)
+    } else if PRODUCER.client_has(&names[0]) || CONSUMER.client_has(&names[1]) {
         Role::Setting
     } else {
         Role::Unknown
-    }
-}
-
-/// Whether any client of this kind has the property. `name` is canonical.
-pub(super) fn is_for(scope: Scope, name: &str) -> bool {
-    match scope {
-        Scope::Producer(_) => producer_config::exists(name),
-        Scope::Consumer(_) => consumer_config::exists(name),
-        Scope::Broker | Scope::Topic => false,
     }
 }
 
@@ -64,6 +63,10 @@ fn the_ids_and_credentials_of_real_clients_are_no_settings() {
         (
             "transactional.id producer.transactional.id transaction.timeout.ms",
             Role::Transactional,
+        ),
+        (
+            "partitioner producer.partitioner",
+            Role::SetByRun("every engine maps keys to partitions as the Java producer does"),
         ),
         ("lingr.ms schema.registry.url log.dirs", Role::Unknown),
     ] {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Scope, command_config, is_security, is_variable, producer_config, server_config};
+use super::{Scope, is_security, is_variable, producer_config, server_config};
 use crate::grammar::problem::{Origin, Problem, Severity};
 use crate::grammar::raw::{Fields, Property};
 use crate::model::secret::holds_secret;
@@ -75,7 +75,7 @@ impl Files {
         self.of_command
             .iter()
             .map(|line| property_of(line, scope))
-            .filter(|(property, _)| command_config::is_for(scope, &property.key))
+            .filter(|(property, _)| scope.client_has(&property.key))
             .collect()
     }
 

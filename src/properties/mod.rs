@@ -163,6 +163,15 @@ impl Scope {
         }
     }
 
+    /// Whether any client of this kind has the property. `name` is canonical.
+    fn client_has(self, name: &str) -> bool {
+        match self {
+            Self::Producer(_) => producer_config::exists(name),
+            Self::Consumer(_) => consumer_config::exists(name),
+            Self::Broker | Self::Topic => false,
+        }
+    }
+
     /// A message and a hint if the engine or Kafka version has no such property.
     pub(crate) fn unavailable(self, name: &str, kafka: &str) -> Option<(String, String)> {
         match self {
@@ -190,13 +199,13 @@ pub(crate) fn drop_those_of_other_clients(
     properties: &mut Vec<Property>,
 ) {
     properties.retain(|Property { key, key_span, .. }| {
-        let (is_own, other) = match scope {
-            Scope::Producer(_) => (producer_config::exists(key), Owner::Consumer),
-            _ => (consumer_config::exists(key), Owner::Producer),
+        let other = match scope {
+            Scope::Producer(_) => Owner::Consumer,
+            _ => Owner::Producer,
         };
         // These are errors that name the table to use.
         let has_table = is_security(key) || key.starts_with("transaction");
-        if is_own || has_table || !other.has(key) {
+        if scope.client_has(key) || has_table || !other.has(key) {
             return true;
         }
         let message = format!("`{key}` is ignored: it is {}", other.property());
@@ -232,8 +241,7 @@ pub(crate) fn is_read_from_files(name: &str) -> bool {
         let (name, _) = scope.canonical(name, "");
         let exists = match scope {
             Scope::Broker | Scope::Topic => server_config::is_public(&name),
-            Scope::Producer(_) => producer_config::exists(&name),
-            Scope::Consumer(_) => consumer_config::exists(&name),
+            Scope::Producer(_) | Scope::Consumer(_) => scope.client_has(&name),
         };
         let is_compared = matches!(name.as_str(), "security.protocol" | "sasl.mechanism");
         is_compared || exists && !is_security(&name) && scope.set_by_run(&name).is_none()

@@ -501,7 +501,7 @@ impl IncidentBuilder<'_> {
             main,
             (group, instance),
         );
-        // For an application that stopped for good, this shows from when it could have gone on.
+        // An application that stopped for good has no recovery to compare with the election.
         if is_open(&longest)
             && self.analysis.apps.process(owner_of(group)).is_some()
             && let Some((leader, at_us)) = self
@@ -509,7 +509,7 @@ impl IncidentBuilder<'_> {
                 .layers
                 .first_election(&name, &(longest.from_us..longest.until_us))
         {
-            let text = format!("{name} had a leader again, broker {leader}");
+            let text = format!("broker {leader} became the leader of {name}");
             let election = (Some(millis(at_us)), text);
             incident.parts.observations.insert(0, election);
         }

@@ -16,7 +16,6 @@ use crate::model::{ConsumerEngine, EngineKind, Load, ProducerSpec};
 use crate::ordering::Order;
 use crate::plan::Scenario;
 use crate::record::histogram::LatencyHistogram;
-use crate::record::run::RunStarted;
 
 /// A queue grows if it gains more than this share of the records that enter it.
 pub(super) const GROWTH_MAX: f64 = 0.02;
@@ -84,7 +83,7 @@ impl Analysis {
                 per_second(written, writing)
             },
             read_per_second: read.and_then(|read| per_second(read, reading)),
-            value_bytes: value_bytes(plan, self.run()),
+            value_bytes: value_bytes(plan, self),
             latency: quantiles(latencies),
             end_to_end: quantiles(end_to_end),
             latency_mean_us: latencies.and_then(LatencyHistogram::mean_us),
@@ -431,14 +430,10 @@ fn percentiles(times: Option<&LatencyHistogram>) -> Vec<(f64, f64)> {
 }
 
 /// The mean size of a value, if all groups have the same.
-fn value_bytes(plan: &Scenario, run: Option<&RunStarted>) -> Option<f64> {
-    let size = |group: &ProducerSpec| match group.content {
-        Some(_) => run?.file_value_bytes.get(&group.name).copied(),
-        None => Some(group.profile.mean_size_bytes(group.record.size_bytes)),
-    };
+fn value_bytes(plan: &Scenario, analysis: &Analysis) -> Option<f64> {
     plan.producers
         .iter()
-        .map(size)
+        .map(|group| analysis.mean_value_bytes(group))
         .reduce(|first, other| if first == other { first } else { None })?
 }
 

@@ -192,7 +192,7 @@ impl Scope<'_> {
                 .settings
                 .plan
                 .as_ref()
-                .and_then(|plan| plan.producer(name)?.mean_value_bytes());
+                .and_then(|plan| analysis.mean_value_bytes(plan.producer(name)?));
             throughput.records += records;
             throughput.bytes = throughput
                 .bytes

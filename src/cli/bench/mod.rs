@@ -193,6 +193,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         warn(metric)?;
     }
     warnings.extend(missing_metrics);
+    super::plan::print_notes(&first.warnings);
     if arguments.dry_run {
         let found = DryRun::of(
             &with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan),
@@ -200,7 +201,6 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             permissions,
         )
         .await?;
-        super::plan::print_notes(&first.warnings);
         for line in found.topology.iter().flat_map(Topology::lines) {
             writeln!(Output::stderr(), "{line}")?;
         }

@@ -7,7 +7,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::{Fields, Property};
 use crate::grammar::words;
 use crate::ids::TopicName;
-use crate::model::{ConsumerEngine, ConsumerSpec, EngineKind};
+use crate::model::{ConsumerEngine, ConsumerSpec, EngineKind, ProducerSpec};
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::properties::{self, Files, Scope, consumer_config, unsupported};
@@ -195,13 +195,7 @@ fn backlog_records(
         .producers
         .iter()
         .filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
-    let mean_size = |group: &crate::model::ProducerSpec| {
-        group
-            .content
-            .is_none()
-            .then(|| group.profile.mean_size_bytes(group.record.size_bytes))
-    };
-    let mut sizes: Vec<Option<f64>> = writers.map(mean_size).collect();
+    let mut sizes: Vec<Option<f64>> = writers.map(ProducerSpec::mean_value_bytes).collect();
     sizes.dedup();
     if let [Some(size)] = sizes[..] {
         return Some((bytes as f64 / size.max(1.0)).ceil() as u64);

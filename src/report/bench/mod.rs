@@ -18,7 +18,7 @@ use crate::record::files::replace;
 use crate::record::run::RunStarted;
 
 const JSON: &str = "bench.json";
-const PAGE: &str = "bench.html";
+pub(crate) const PAGE: &str = "bench.html";
 const FORMAT: u64 = 1;
 
 type Latency = fn(&LoadTest) -> Option<Quantiles>;
@@ -137,6 +137,7 @@ impl<'a> Report<'a> {
             "limit": results.limit,
             "unusable_run": results.unusable.and_then(|run| run.run.as_ref()),
             "warnings": ([self.option_warnings, &self.warnings].concat()),
+            "dropped": results.dropped,
             "workers": self.workers,
             "versions": first.versions,
             "machine": first.machine,

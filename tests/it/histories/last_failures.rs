@@ -136,16 +136,20 @@ fn a_producer_for_each_request_causes_a_warning() {
 /// `stops` sends nothing after its first timeout, and its twin goes on. By the metadata log, broker 3
 /// was elected at 12.82 s.
 #[test]
-fn a_program_that_stops_for_good_is_told_when_it_could_have_gone_on() {
+fn a_program_that_stops_for_good_is_shown_with_the_election_during_its_hang() {
     let summary = summary("stops-after-timeout", &[]);
     let (hang, _twin) = summary.split_once("`twin`").unwrap();
     for part in [
         "HANG: `stops`",
         "Message timed out",
-        "12.8 s orders/0 had a leader again, broker 3",
+        "12.8 s broker 3 became the leader of orders/0",
     ] {
         assert!(hang.contains(part), "{part}: {summary}");
     }
     assert!(!hang.contains("Cause"), "{summary}");
-    assert_eq!(summary.matches("a leader again").count(), 1, "{summary}");
+    assert_eq!(
+        summary.matches("12.8 s broker 3 became").count(),
+        1,
+        "{summary}"
+    );
 }

@@ -102,7 +102,7 @@ fn every_option_of_the_perf_tests_has_a_row_that_works_and_an_error_that_names_i
 }
 
 #[test]
-fn every_command_gives_its_producers_the_settings_of_the_command_config() {
+fn bench_run_and_compare_give_their_producers_the_settings_of_the_command_config() {
     let file = "compression.type=gzip\nacks=1\ngroup.id=real-group\ntransactional.id=real-writer\n\
                 session.timeout.ms=45000\nlingr.ms=5\nbasic.auth.user.info=user:made-up-4711\n";
     let fake = Fake::with_files(&[("client", file), ("own", "compression.type=snappy")]);
@@ -144,6 +144,32 @@ fn every_command_gives_its_producers_the_settings_of_the_command_config() {
         let content = String::from_utf8_lossy(&bytes);
         for private in ["real-group", "real-writer", "made-up-4711"] {
             assert!(!content.contains(private), "{path:?} has {private}");
+        }
+    }
+}
+
+#[test]
+fn the_canary_gets_the_settings_of_the_command_config_but_waits_for_all_replicas() {
+    let fake = Fake::with_files(&[("client", "compression.type=gzip\nacks=0\n")]);
+    fake.output("watch --for 1s --command-config client", 0);
+    let batches = fake.take_batches();
+    assert!(!batches.is_empty());
+    for batch in batches {
+        assert_eq!(batch.compression, Compression::Gzip);
+        // Only a producer with acks=all is idempotent.
+        assert_ne!(batch.records[0].producer_id, -1);
+    }
+}
+
+#[test]
+fn a_benchmark_names_the_settings_that_it_does_not_apply() {
+    let fake = Fake::with_files(&[("client", "partitioner=fnv1a\nsession.timeout.ms=45000\n")]);
+    for output in fake.both("bench --records 20 --rate 100 --command-config client", 0) {
+        for note in [
+            "not using `partitioner`: every engine maps keys",
+            "`session.timeout.ms` does not apply to [[consumers]]",
+        ] {
+            assert_eq!(output.matches(note).count(), 1, "{note}: {output}");
         }
     }
 }
@@ -232,6 +258,16 @@ fn the_result_counts_the_lines_of_a_payload_file_and_its_folder_opens() {
     assert_eq!(text(&json), fake.file("deep/out/bench.json"));
     let check = local(&["plan", "check", "deep/out/plan.toml"]);
     assert!(check.status.success(), "{}", text(&check));
+
+    // A directory in the page's place stops even root from writing it.
+    let page = fake.folder.path().join("deep/out/bench.html");
+    std::fs::remove_file(&page).unwrap();
+    std::fs::create_dir(&page).unwrap();
+    let report = text(&local(&["report", "deep/out"]));
+    assert!(
+        report.contains("warning: cannot update bench.html") && report.contains("300 written in "),
+        "{report}"
+    );
 }
 
 #[test]
