@@ -91,31 +91,38 @@ impl Sequences {
         }
     }
 
-    /// Inserts numbers. Fastest if they are consecutive.
+    /// Inserts numbers. Fastest if they ascend from the highest one so far, as in a batch.
     pub(crate) fn extend(&mut self, numbers: impl IntoIterator<Item = u32>) {
-        let mut numbers = numbers.into_iter();
-        let Some(first) = numbers.next() else { return };
-        let mut from = first;
-        let mut to = first;
-        for number in numbers {
-            if to.checked_add(1) == Some(number) {
-                to = number;
+        let mut numbers = numbers.into_iter().peekable();
+        let mut scattered = Vec::new();
+        while let Some(from) = numbers.next() {
+            let mut to = from;
+            while let Some(next) = numbers.next_if(|next| to.checked_add(1) == Some(*next)) {
+                to = next;
+            }
+            if to - from >= RUN_MIN {
+                self.insert_scattered(&scattered);
+                scattered.clear();
+                self.update_bitmap(|bitmap| bitmap.insert_range(from..=to));
             } else {
-                self.insert_run(from, to);
-                from = number;
-                to = number;
+                for number in from..=to {
+                    scattered.push(number);
+                }
             }
         }
-        self.insert_run(from, to);
+        self.insert_scattered(&scattered);
     }
 
-    fn insert_run(&mut self, from: u32, to: u32) {
-        if to - from >= RUN_MIN {
-            self.update_bitmap(|bitmap| bitmap.insert_range(from..=to));
-        } else {
-            for number in from..=to {
-                self.insert(number);
-            }
+    /// Appending needs no search. It stops at the first number that is not the highest.
+    fn insert_scattered(&mut self, numbers: &[u32]) {
+        let appended = match &mut self.0 {
+            Storage::Bitmap(bitmap) if !numbers.is_empty() => bitmap
+                .append(numbers.iter().copied())
+                .unwrap_or_else(|unsorted| unsorted.valid_until()),
+            _ => 0,
+        };
+        for number in &numbers[appended as usize..] {
+            self.insert(*number);
         }
     }
 
@@ -224,6 +231,27 @@ mod tests {
                 prop_assert_eq!(&set, &Sequences::decode(&set.encode()).unwrap());
                 prop_assert!(!set.is_empty() && set.without(&set).is_empty());
             }
+        }
+
+        /// As with keys: each batch has scattered numbers, and a retried one comes late.
+        #[test]
+        fn batches_in_any_order_give_the_same_set(
+            batches in prop::collection::vec(
+                (0_u32..200_000, prop::collection::vec(-1_i32..4, 0..200)),
+                0..12,
+            )
+        ) {
+            let mut set = Sequences::default();
+            let mut plain = BTreeSet::new();
+            for (mut number, steps) in batches {
+                let batch = Vec::from_iter(steps.into_iter().map(|step| {
+                    number = number.saturating_add_signed(step);
+                    number
+                }));
+                set.extend(batch.iter().copied());
+                plain.extend(batch);
+            }
+            prop_assert_eq!(set.ranges().collect::<Vec<_>>(), ranges(&plain));
         }
 
         #[test]

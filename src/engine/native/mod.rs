@@ -38,6 +38,7 @@ impl NativeEngine {
         context: &'a EngineContext,
     ) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
+            keep_freed_batches(config.batch_bytes);
             let bootstrap = context.bootstrap.clone();
             let factory = ProducerFactory {
                 config,
@@ -55,6 +56,17 @@ impl NativeEngine {
         });
         ready(started).boxed()
     }
+}
+
+/// glibc returns free memory to the kernel once it exceeds twice the largest block that was ever
+/// freed (see mallopt(3)). Large batches would then fault in every page again, which takes a sixth
+/// of the sender's time. This block is never touched, so it needs no memory.
+fn keep_freed_batches(batch_bytes: usize) {
+    const BATCHES: usize = 8;
+    /// glibc ignores blocks from 32 MiB on.
+    const BLOCK_BYTES_MAX: usize = 16 << 20;
+    let bytes = batch_bytes.saturating_mul(BATCHES).min(BLOCK_BYTES_MAX);
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(bytes)));
 }
 
 impl Engine for NativeEngine {
