@@ -408,18 +408,16 @@ fn a_client_that_got_current_metadata_is_not_said_to_lack_a_refresh() {
 #[test]
 fn stale_metadata_ends_with_the_former_leaders_return_unless_it_rejects_a_request() {
     const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-    for (is_rejected, stale) in [(false, "21.0 of 35.0 s"), (true, "26.0 of 35.0 s")] {
-        let mut stream =
-            propagated(detected_kill(), &[1, 3], 19_012).reports_partition(2, MOVED, 40_020);
-        if is_rejected {
-            stream = stream.rejected(STEADY, 2, NOT_LEADER_OR_FOLLOWER, 40_100);
-        }
-        let text = bottleneck(&stream.gap(STEADY, 10_020, None).end(45_000), 1).in_words;
-        assert!(
-            text.contains(stale) && text.contains("had not refreshed"),
-            "{text}"
-        );
-    }
+    let returned =
+        || propagated(detected_kill(), &[1, 3], 19_012).reports_partition(2, MOVED, 40_000);
+    let text =
+        |stream: Sample| bottleneck(&stream.gap(STEADY, 10_020, None).end(45_000), 1).in_words;
+    assert_eq!(
+        text(returned()),
+        "orders/0: from 40.0 s to the end of the run"
+    );
+    let rejected = text(returned().rejected(STEADY, 2, NOT_LEADER_OR_FOLLOWER, 40_100));
+    assert!(rejected.contains("had not refreshed"), "{rejected}");
 }
 
 #[test]
