@@ -291,7 +291,7 @@ impl BenchRun {
     }
 
     /// `None` if the cluster refused the run, if it met errors, or if it was too short.
-    fn clean_result(&self) -> Option<&LoadTest> {
+    pub(crate) fn clean_result(&self) -> Option<&LoadTest> {
         self.load_test
             .as_ref()
             .filter(|test| test.errors.is_none() && !self.is_too_short())

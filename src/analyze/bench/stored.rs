@@ -23,8 +23,6 @@ pub(crate) struct Stored {
     tuned_levels: Vec<StoredLevel>,
     limit: Option<Limit>,
     unusable_run: Option<String>,
-    #[serde(default)]
-    dropped: Vec<String>,
     pub(crate) workers: Option<u32>,
     pub(crate) warnings: Vec<String>,
     runs: Vec<BenchRun>,
@@ -93,7 +91,6 @@ impl Stored {
             is_still_rising: self.is_lower_bound == Some(true),
             limit: self.limit.clone(),
             burst: self.burst,
-            dropped: self.dropped.clone(),
             ..Results::default()
         };
         if bench.goal == Goal::Run {

@@ -137,7 +137,6 @@ impl<'a> Report<'a> {
             "limit": results.limit,
             "unusable_run": results.unusable.and_then(|run| run.run.as_ref()),
             "warnings": ([self.option_warnings, &self.warnings].concat()),
-            "dropped": results.dropped,
             "workers": self.workers,
             "versions": first.versions,
             "machine": first.machine,

@@ -165,6 +165,33 @@ impl Report<'_> {
         ))
     }
 
+    /// The rate of each trial of client settings.
+    fn trials(&self) -> String {
+        let is_trial = |run: &&BenchRun| {
+            matches!(
+                run.variation.purpose,
+                Purpose::Trial(
+                    LimitKind::Batching
+                        | LimitKind::Consumers
+                        | LimitKind::Generator
+                        | LimitKind::FewPartitions
+                )
+            )
+        };
+        let outcome = |run: &BenchRun| {
+            let changes = describe_changes(&run.variation.changes);
+            match run.clean_result().and_then(LoadTest::records_per_second) {
+                Some(rate) => format!("{} records/s with {changes}", whole(rate)),
+                None => format!("no result with {changes}"),
+            }
+        };
+        let outcomes = Vec::from_iter(self.bench.runs.iter().filter(is_trial).map(outcome));
+        if outcomes.is_empty() {
+            return "no other client setting was tried".to_owned();
+        }
+        format!("trials gave {}", outcomes.join(", "))
+    }
+
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
         let results = &self.results;
         let changes = &self.results.cluster.changes;
@@ -181,23 +208,7 @@ impl Report<'_> {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
         } else if !rows.is_empty() {
-            let was_tried = self.bench.runs.iter().any(|run| {
-                matches!(
-                    run.variation.purpose,
-                    Purpose::Trial(
-                        LimitKind::Batching
-                            | LimitKind::Consumers
-                            | LimitKind::Generator
-                            | LimitKind::FewPartitions
-                    )
-                )
-            });
-            let why = match (was_tried, results.dropped.is_empty()) {
-                (false, _) => "no other client setting was tried",
-                (true, true) => "no other client setting was clearly faster",
-                (true, false) => "no other usable client setting was clearly faster",
-            };
-            rows.push(row("Settings", format!("yours; {why}"), false));
+            rows.push(row("Settings", format!("yours; {}", self.trials()), false));
         }
         rows.extend(results.burst.map(|burst| {
             let rate = whole(burst.records_per_second);

@@ -477,7 +477,11 @@ fn the_folder_of_every_released_benchmark_opens() {
     for (release, parts) in [
         (
             "5fcbe246",
-            &["66,500 records/s", "16,625/s (25 %)      7.47 ms"][..],
+            &[
+                "66,500 records/s",
+                "yours; trials gave 156,038 records/s with batch.size=262144\n",
+                "16,625/s (25 %)      7.47 ms",
+            ][..],
         ),
         (
             FIFTH_RELEASE,
