@@ -51,12 +51,13 @@ LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-t
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
   operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
-  operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster every_step::
+  operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster every_step:: bench::the_load_stays_on apps::protocol_faults
 # The slowest tests without Docker, which "make test-long" runs.
 LONG_IT := guards::a_fenced_broker_without_replicas guards::a_reassignment_that_cannot_be_listed guards::lease::a_topic_policy \
   guards::load::an_unread_pipe figures::the_recordings_of_other_tests figures::the_runs_of_the_releases proofs:: \
   guards::load::a_stalled_terminal plan_command::oversized_plans_are_rejected \
-  histories::referee:: page::reading:: page::the_page_of_a_big_run page::overview::hundreds_of_incidents
+  guards::a_running_reassignment guards::a_small_disk guards::lease::another_machine_overcomes_a_lease \
+  released::reports::a_benchmark_and_a_hunt histories::referee:: page::reading:: page::the_page_of_a_big_run page::overview::hundreds_of_incidents
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
