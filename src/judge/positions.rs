@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::read::PartitionRead;
+use super::timing::RESOLUTION;
 use super::tracker::Tracker;
 use crate::audit::flow::ReadPosition;
 use crate::clock::Moment;
@@ -37,8 +38,24 @@ impl Tracker {
                 && read.may_advance(now, &self.reads.profile)
                 && age.is_none_or(|age| read.backlog.is_behind(now, age))
         };
-        (will_commit && self.stalled_from.is_none())
-            || (running().next().is_some() && self.inputs().any(|(_, read)| has_work(read)))
+        let is_working = self.inputs().any(|(_, read)| has_work(read))
+            || self.writes_for_prefetched_input(now, age.unwrap_or_default());
+        (will_commit && self.stalled_from.is_none()) || (running().next().is_some() && is_working)
+    }
+
+    /// Whether it still writes, this long after it last received records. Without commits, nothing
+    /// else shows that it has not finished them.
+    fn writes_for_prefetched_input(&self, now: Moment, age: Duration) -> bool {
+        let reads = || self.inputs().map(|(_, read)| read);
+        let received_at = reads()
+            .filter(|read| read.first_received_at.is_some())
+            .map(|read| read.received_at)
+            .max();
+        !reads().any(|read| read.backlog.is_decided_by_commits())
+            && received_at.is_some_and(|at| now.since(at) >= age)
+            && self
+                .written_at
+                .is_some_and(|at| now.since(at) <= RESOLUTION)
     }
 
     /// The topics in which records wait that were readable this long ago.

@@ -58,6 +58,8 @@ pub(crate) struct Tracker {
     pub(super) have_drivers_finished: bool,
     /// Records waited for it at the last tick.
     pub(super) has_backlog: bool,
+    /// The last acknowledgement of one of its outputs.
+    pub(super) written_at: Option<Moment>,
     /// Shortly before the start of its first stall that never ended.
     pub(super) stalled_from: Option<Moment>,
     pub(super) liveness: Liveness,
@@ -637,6 +639,9 @@ impl Tracker {
             }
             records += u64::from(batch.records);
             is_progress |= !self.is_ignored(&partition.topic);
+        }
+        if is_progress {
+            self.written_at = Some(at);
         }
         let instance = instance_of(&mut self.instances, index);
         match &produce.transaction {

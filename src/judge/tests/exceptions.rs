@@ -198,6 +198,42 @@ fn after_the_load_it_is_busy_until_it_has_committed() {
     assert!(!script.tracker.is_busy(at(100_000), None));
 }
 
+/// It has fetched all 300 records at 100 ms, and writes ten per second until 20 s.
+fn slow_relay(commits: bool) -> Script {
+    let mut script = member();
+    script.poll_leader(100, 1, 300);
+    script.read(100, 0..300);
+    script.read(150, 300..300);
+    if commits {
+        script.exchange(150, ApiKey::OffsetCommit, commit(300), None);
+    }
+    script.apply(200, Input::Closed);
+    for ms in (300..=20_000).step_by(100) {
+        script.write_to(ms, output());
+    }
+    script
+}
+
+#[test]
+fn after_the_load_a_reader_without_commits_is_busy_while_it_writes() {
+    let is_busy = |script: &Script, ms, age_s: Option<u64>| {
+        script
+            .tracker
+            .is_busy(at(ms), age_s.map(Duration::from_secs))
+    };
+    let mut relay = slow_relay(false);
+    assert!(is_busy(&relay, 20_000, None));
+    assert!(is_busy(&relay, 20_000, Some(10)));
+    assert!(!is_busy(&relay, 22_000, None));
+
+    // Another application keeps feeding it, so its outputs need not be for old records.
+    relay.read(20_000, 300..301);
+    assert!(!is_busy(&relay, 20_000, Some(10)));
+
+    // Commits say how far it is, whatever else it writes.
+    assert!(!is_busy(&slow_relay(true), 20_000, None));
+}
+
 #[test]
 fn a_stall_ends_when_the_outputs_resume_and_not_at_the_commit_of_the_backlog() {
     let outcome = member().run(60_000, |script, ms| {
