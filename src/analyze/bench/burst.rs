@@ -1,7 +1,7 @@
 //! Finds the time in which a cluster was faster than it could stay.
 
-use super::{Bench, Burst, Capacity, Purpose};
-use crate::analyze::load_test::model::{LimitKind, TimePoint};
+use super::{Bench, Burst, Capacity};
+use crate::analyze::load_test::model::TimePoint;
 
 /// A burst has this multiple of the final maximum.
 pub(super) const BURST_FACTOR: f64 = 2.0;
@@ -33,12 +33,7 @@ impl Bench {
             .iter()
             .filter_map(|run| Some((run, run.load_test.as_ref()?)))
         {
-            let is_comparable = !matches!(
-                run.variation.purpose,
-                Purpose::Trial(
-                    LimitKind::Recompression | LimitKind::Flush | LimitKind::Replication
-                )
-            );
+            let is_comparable = !run.variation.purpose.relieves_brokers();
             // After a pause, the warm-up can have new credit, or precede a step that sets a limit.
             let counts = |points: &&[TimePoint]| {
                 is_comparable && (self.can_overlap || points[0].second >= test.from_second)

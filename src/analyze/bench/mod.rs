@@ -42,6 +42,17 @@ pub(crate) enum Purpose {
     BrokerDown(BrokerId),
 }
 
+impl Purpose {
+    /// Whether it is a trial that gives the brokers less work for each record. The other trials
+    /// only tune the clients.
+    pub(crate) fn relieves_brokers(self) -> bool {
+        matches!(
+            self,
+            Self::Trial(LimitKind::Recompression | LimitKind::Flush | LimitKind::Replication)
+        )
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Goal {
     /// The plan alone.

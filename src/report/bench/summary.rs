@@ -108,6 +108,26 @@ pub(super) fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
     ]
 }
 
+/// The rate of each trial of client settings.
+fn trials(runs: &[BenchRun]) -> String {
+    let is_trial = |run: &&BenchRun| {
+        let purpose = run.variation.purpose;
+        matches!(purpose, Purpose::Trial(_)) && !purpose.relieves_brokers()
+    };
+    let outcome = |run: &BenchRun| {
+        let changes = describe_changes(&run.variation.changes);
+        match run.clean_result().and_then(LoadTest::records_per_second) {
+            Some(rate) => format!("{} records/s with {changes}", whole(rate)),
+            None => format!("no result with {changes}"),
+        }
+    };
+    let outcomes = Vec::from_iter(runs.iter().filter(is_trial).map(outcome));
+    if outcomes.is_empty() {
+        return "no other client setting was tried".to_owned();
+    }
+    format!("trials gave {}", outcomes.join(", "))
+}
+
 impl Report<'_> {
     /// `lead` comes before the rate.
     fn capacity(
@@ -165,33 +185,6 @@ impl Report<'_> {
         ))
     }
 
-    /// The rate of each trial of client settings.
-    fn trials(&self) -> String {
-        let is_trial = |run: &&BenchRun| {
-            matches!(
-                run.variation.purpose,
-                Purpose::Trial(
-                    LimitKind::Batching
-                        | LimitKind::Consumers
-                        | LimitKind::Generator
-                        | LimitKind::FewPartitions
-                )
-            )
-        };
-        let outcome = |run: &BenchRun| {
-            let changes = describe_changes(&run.variation.changes);
-            match run.clean_result().and_then(LoadTest::records_per_second) {
-                Some(rate) => format!("{} records/s with {changes}", whole(rate)),
-                None => format!("no result with {changes}"),
-            }
-        };
-        let outcomes = Vec::from_iter(self.bench.runs.iter().filter(is_trial).map(outcome));
-        if outcomes.is_empty() {
-            return "no other client setting was tried".to_owned();
-        }
-        format!("trials gave {}", outcomes.join(", "))
-    }
-
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
         let results = &self.results;
         let changes = &self.results.cluster.changes;
@@ -208,7 +201,8 @@ impl Report<'_> {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
         } else if !rows.is_empty() {
-            rows.push(row("Settings", format!("yours; {}", self.trials()), false));
+            let text = format!("yours; {}", trials(&self.bench.runs));
+            rows.push(row("Settings", text, false));
         }
         rows.extend(results.burst.map(|burst| {
             let rate = whole(burst.records_per_second);
@@ -433,5 +427,47 @@ impl Report<'_> {
             lines.push(format!("Report      {}", folder.join(PAGE).display()));
         }
         lines.join("\n") + "\n"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::bench::Variation;
+
+    fn run(purpose: Purpose, change: &str, written_per_second: Option<f64>) -> BenchRun {
+        let variation = Variation {
+            purpose,
+            changes: vec![format!("producers.p.config.{change}")],
+            ..Variation::default()
+        };
+        let load_test = written_per_second.map(|rate| LoadTest {
+            written_per_second: Some(rate),
+            ..LoadTest::default()
+        });
+        BenchRun {
+            load_test,
+            ..BenchRun::new(String::new(), variation)
+        }
+    }
+
+    #[test]
+    fn only_trials_of_client_settings_are_listed_each_with_its_rate_if_it_has_one() {
+        let batching = Purpose::Trial(LimitKind::Batching);
+        let runs = [
+            run(Purpose::SmallBatches, r#""batch.size"=4096"#, Some(500.0)),
+            run(
+                Purpose::Trial(LimitKind::Replication),
+                "acks=1",
+                Some(9_000.0),
+            ),
+            run(batching, r#""batch.size"=65536"#, Some(2_000.4)),
+            run(batching, r#""batch.size"=262144"#, None),
+        ];
+        assert_eq!(trials(&runs[..2]), "no other client setting was tried");
+        assert_eq!(
+            trials(&runs),
+            "trials gave 2,000 records/s with batch.size=65536, no result with batch.size=262144"
+        );
     }
 }
