@@ -226,9 +226,20 @@ mod full {
             &include_str!("../data/apps/kill.toml").replace("chaos-kafka:4.3.0", &image()),
             &["--allow-exec"],
         );
-        results.assert_passed();
         let run = &results.run;
+        // Kafka's verifiable producer does not retry, so a record in flight at the kill fails.
+        let log = results.text("apps/producer-0.log");
+        let failed = log.matches("producer_send_error").count();
+        assert_eq!(app(run, "producer")["failed"], failed);
+        if failed == 0 {
+            results.assert_passed();
+        } else {
+            results.assert_verdict("FAIL", 1);
+            assert_eq!(run["reason_codes"], json!(["records_failed"]));
+        }
+        assert_eq!(app(run, "consumer")["verdict"], "PASS");
         for name in ["native", "foreign"] {
+            assert_eq!(app(run, name)["failed"], 0, "{name}");
             assert_eq!(
                 app(run, name)["acknowledged"],
                 results.group(name)["totals"]["ok"],
@@ -327,12 +338,6 @@ mod full {
                 .sum::<u64>();
             assert_eq!(app(run, name)["fetched"], fetched);
         }
-        let log = results.text("apps/producer-0.log");
-        // Kafka's verifiable producer does not retry.
-        assert_eq!(
-            producer["failed"],
-            log.matches("producer_send_error").count()
-        );
         // The Java client logs this for a refused connection, but not for one that is accepted and
         // closed, as Docker's port does.
         let is_refusal = |line: &str| {
