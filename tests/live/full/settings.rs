@@ -1,41 +1,85 @@
 //! The experiments of `examples/settings`: each library's fix, typed as it was printed.
+//!
+//! `CHAOS_TEST_PLANS='retries acks'` selects mechanisms.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support;
+use crate::{plans, support};
 
-fn result(folder: &Path, name: &std::ffi::OsStr) -> Value {
-    serde_json::from_slice(&std::fs::read(folder.join(name)).unwrap()).unwrap()
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn published() -> PathBuf {
+    root().join("results/client-settings")
+}
+
+fn mechanisms() -> Vec<String> {
+    let mut names = Vec::new();
+    for entry in std::fs::read_dir(published()).unwrap() {
+        let path = entry.unwrap().path();
+        names.push(path.file_stem().unwrap().to_str().unwrap().to_owned());
+    }
+    names.sort();
+    names
+}
+
+fn result(folder: &Path, mechanism: &str) -> Value {
+    let path = folder.join(format!("{mechanism}.json"));
+    serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+}
+
+/// Runs one experiment, and returns the libraries whose outcome is not the published one.
+fn differences(mechanism: &str, work: &Path) -> Vec<String> {
+    let out = work.join("results");
+    let status = Command::new("python3")
+        .arg("-B")
+        .arg(root().join("examples/settings/experiment.py"))
+        .args(["--chaos", env!("CARGO_BIN_EXE_chaos"), "--work"])
+        .arg(work)
+        .arg("--out")
+        .arg(&out)
+        .arg(mechanism)
+        .status()
+        .unwrap();
+    if !status.success() {
+        return vec![format!("the experiment ended with {status}")];
+    }
+
+    let new = result(&out, mechanism);
+    let old = result(&published(), mechanism);
+    let mut differences = Vec::new();
+    for (library, old_cell) in old["libraries"].as_object().unwrap() {
+        let new_cell = &new["libraries"][library];
+        let harm = new_cell["fix"]["harm"].as_u64();
+        let is_fixed = harm.is_some_and(|harm| Some(harm) <= new["limit"].as_u64());
+        if is_fixed != old_cell.get("fix").is_some() {
+            differences.push(format!("{library}: {new_cell}, published {old_cell}"));
+        }
+    }
+    differences
 }
 
 #[tokio::test]
 async fn advice_for_each_library_ends_its_harm() {
     let _turn = support::alone().await;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let work = tempfile::tempdir().unwrap();
-    let out = work.path().join("results");
-    let status = Command::new("python3")
-        .arg("-B")
-        .arg(root.join("examples/settings/experiment.py"))
-        .args(["--chaos", env!("CARGO_BIN_EXE_chaos"), "--work"])
-        .arg(work.path())
-        .arg("--out")
-        .arg(&out)
-        .status()
-        .unwrap();
-    assert!(status.success());
-
-    let published = root.join("results/client-settings");
-    for entry in std::fs::read_dir(&published).unwrap() {
-        let name = entry.unwrap().file_name();
-        let new = result(&out, &name);
-        for (library, cell) in result(&published, &name)["libraries"].as_object().unwrap() {
-            let harm = new["libraries"][library]["fix"]["harm"].as_u64();
-            let is_fixed = harm.is_some_and(|harm| Some(harm) <= new["limit"].as_u64());
-            assert_eq!(is_fixed, cell.get("fix").is_some(), "{library}: {new}");
+    let mut failures = Vec::new();
+    for mechanism in plans::selected(mechanisms(), String::as_str) {
+        let work = tempfile::tempdir().unwrap();
+        let differences = differences(&mechanism, work.path());
+        if differences.is_empty() {
+            support::progress(&format!("settings: {mechanism} ok"));
+        } else {
+            let kept = work.keep();
+            support::progress(&format!(
+                "settings: {mechanism} FAILED in {}",
+                kept.display()
+            ));
+            failures.push((mechanism, differences));
         }
     }
+    assert!(failures.is_empty(), "{failures:#?}");
 }
