@@ -148,7 +148,7 @@ fn reads_row(case: Case, reads: Reads) -> Row {
         cpu_ns: Some(per(reads.cpu_ns, reads.reads)),
         count: reads.reads,
         swaps: reads.swaps,
-        swaps_per_second_achieved: Some(per(reads.swaps, reads.length_ns) * 1e9),
+        swaps_per_second_achieved: Some(reads.swaps_per_second()),
         swap_ns: (reads.swaps > 0).then(|| per(reads.swap_ns, reads.swaps)),
         ..row(READS, case, per(reads.wall_ns, reads.reads))
     }

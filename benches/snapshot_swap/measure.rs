@@ -53,6 +53,13 @@ pub(crate) struct Reads {
     pub(crate) length_ns: u64,
 }
 
+impl Reads {
+    /// The swap rate that the writer achieved.
+    pub(crate) fn swaps_per_second(&self) -> f64 {
+        self.swaps as f64 * 1e9 / self.length_ns as f64
+    }
+}
+
 /// Runs the readers for `length` while the writer swaps `swaps_per_second` times a second, provided
 /// that it gets a core. The writer cycles through `pool`, which keeps the snapshots alive.
 pub(crate) fn reads_under_swaps(

@@ -55,6 +55,8 @@ pub(crate) fn run() {
                     sum.cpu_ns += reads.cpu_ns;
                     sum.wall_ns += reads.wall_ns;
                     sum.reads += reads.reads;
+                    sum.swaps += reads.swaps;
+                    sum.length_ns += reads.length_ns;
                     Duration::from_secs_f64(
                         reads.cpu_ns as f64 / reads.reads as f64 * iterations as f64 / 1e9,
                     )
@@ -82,8 +84,16 @@ fn print_ratios(totals: &Totals) {
     };
     let headings = CASES.map(|(_, readers, swaps)| format!("{readers} reading, {swaps} swaps/s"));
     println!("\nCPU time of a read, and its ratio to {OURS}, with {PARTITIONS} partitions");
-    println!("{:<14} {:>26} {:>26}", "", headings[0], headings[1]);
+    println!(
+        "{:<14} {:>26} {:>26} {:>17}",
+        "", headings[0], headings[1], "swaps/s achieved"
+    );
     let (case, readers, _) = CASES[1];
+    // Readers that hold a lock can keep the writer far below the requested rate.
+    let achieved = |strategy| match totals.get(&(strategy, case)) {
+        Some(sum) => format!("{:.0}", sum.swaps_per_second()),
+        None => "-".to_owned(),
+    };
     let is_serial = |strategy| {
         totals
             .get(&(strategy, case))
@@ -96,8 +106,9 @@ fn print_ratios(totals: &Totals) {
     }) {
         let [alone, contended] = CASES.map(|(case, ..)| cell(strategy.name, case));
         println!(
-            "{:<14} {alone:>26} {contended:>26}{}",
+            "{:<14} {alone:>26} {contended:>26} {:>17}{}",
             strategy.name,
+            achieved(strategy.name),
             if is_serial(strategy.name) { " †" } else { "" }
         );
     }
