@@ -107,3 +107,16 @@ recovery = "2s"
 {more}"#
     )
 }
+
+/// The sorted names, without this suffix, of the files that have it in a folder of the repository.
+pub(crate) fn names_in(folder: &str, suffix: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for entry in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)).unwrap() {
+        let file_name = entry.unwrap().file_name();
+        if let Some(name) = file_name.to_str().unwrap().strip_suffix(suffix) {
+            names.push(name.to_owned());
+        }
+    }
+    names.sort();
+    names
+}

@@ -2,29 +2,17 @@
 //!
 //! `CHAOS_TEST_PLANS='retries acks'` selects mechanisms.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
 
 use crate::{plans, support};
 
+const PUBLISHED: &str = "results/client-settings";
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-fn published() -> PathBuf {
-    root().join("results/client-settings")
-}
-
-fn mechanisms() -> Vec<String> {
-    let mut names = Vec::new();
-    for entry in std::fs::read_dir(published()).unwrap() {
-        let path = entry.unwrap().path();
-        names.push(path.file_stem().unwrap().to_str().unwrap().to_owned());
-    }
-    names.sort();
-    names
 }
 
 fn result(folder: &Path, mechanism: &str) -> Value {
@@ -50,7 +38,7 @@ fn differences(mechanism: &str, work: &Path) -> Vec<String> {
     }
 
     let new = result(&out, mechanism);
-    let old = result(&published(), mechanism);
+    let old = result(&root().join(PUBLISHED), mechanism);
     let mut differences = Vec::new();
     for (library, old_cell) in old["libraries"].as_object().unwrap() {
         let new_cell = &new["libraries"][library];
@@ -67,7 +55,7 @@ fn differences(mechanism: &str, work: &Path) -> Vec<String> {
 async fn advice_for_each_library_ends_its_harm() {
     let _turn = support::alone().await;
     let mut failures = Vec::new();
-    for mechanism in plans::selected(mechanisms(), String::as_str) {
+    for mechanism in plans::selected(plans::names_in(PUBLISHED, ".json"), String::as_str) {
         let work = tempfile::tempdir().unwrap();
         let differences = differences(&mechanism, work.path());
         if differences.is_empty() {

@@ -1,29 +1,11 @@
 //! Every plan in `plans/`, unchanged, must pass its own expectations.
 
 use std::panic::catch_unwind;
-use std::path::Path;
 
 use crate::plans::{self, shipped};
 use crate::program::{leftovers, run_once};
 use crate::results::Results;
 use crate::{losses, refresh, repeats, support};
-
-fn names() -> Vec<String> {
-    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("plans")).unwrap();
-    let mut names: Vec<_> = files
-        .filter_map(|file| {
-            Some(
-                file.unwrap()
-                    .file_name()
-                    .to_str()?
-                    .strip_suffix(".toml")?
-                    .to_owned(),
-            )
-        })
-        .collect();
-    names.sort();
-    names
-}
 
 fn check(name: &str) {
     // The plan judges the counts for which it has expectations, and an unmet expectation prevents a
@@ -82,7 +64,7 @@ fn checked(name: &str, results: Results) -> Results {
 #[tokio::test]
 async fn every_shipped_plan_passes() {
     let _turn = support::alone().await;
-    let names = plans::selected(names(), String::as_str);
+    let names = plans::selected(plans::names_in("plans", ".toml"), String::as_str);
     let mut failed = Vec::new();
     for (index, name) in names.iter().enumerate() {
         let passed = catch_unwind(|| check(name)).is_ok();
