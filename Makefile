@@ -52,7 +52,7 @@ LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-t
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
   operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
   operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster every_step:: bench::the_load_stays_on apps::protocol_faults
-# The slowest tests without Docker, which "make test-long" runs.
+# The slowest tests without Docker, which "make test-slow" runs.
 LONG_IT := guards::a_fenced_broker_without_replicas guards::a_reassignment_that_cannot_be_listed guards::lease::a_topic_policy \
   guards::load::an_unread_pipe figures::the_recordings_of_other_tests figures::the_runs_of_the_releases proofs:: \
   guards::load::a_stalled_terminal plan_command::oversized_plans_are_rejected \
@@ -109,8 +109,15 @@ test: ## test every feature, and the main ones on real brokers (about 14 minutes
 test-live: live-setup ## run the part of "make test" that starts brokers
 	$(LIVE) --skip full:: --skip kubernetes:: $(or $(ONLY),$(addprefix --skip ,$(LONG)))
 
+.PHONY: test-slow
+test-slow: c-toolchain ## run the slowest tests that need no broker, which "make test" leaves out
+	scripts/setup test-tools
+	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
+	CHAOS_TEST_ALL=1 CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(TEST) $(CARGO_TEST_FLAGS) --test it -- $(LONG_IT)
+
 .PHONY: test-full
-test-full: lint test ## run "make lint", "make test", "make test-kubernetes" and "make test-long"
+test-full: lint test ## run "make lint", "make test", "make test-slow", "make test-kubernetes" and "make test-long"
+	$(MAKE) --no-print-directory test-slow
 	$(MAKE) --no-print-directory test-kubernetes
 	$(MAKE) --no-print-directory test-long
 
@@ -122,8 +129,6 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (several hours)
-	$(if $(ONLY)$(filter 0,$(CHAOS_TEST_BROWSER)),,CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	$(if $(ONLY),,CHAOS_TEST_ALL=1 CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) cargo test $(LOCKED) --all-features --test it -- $(LONG_IT))
 	scripts/setup image 4.0.2
 	scripts/setup image 4.4.0
 	scripts/setup java 3.9.2 4.0.2 4.4.0

@@ -22,7 +22,7 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
       # As root: the set-up installs packages, and two tests need mounts and namespaces.

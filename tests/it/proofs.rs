@@ -1,8 +1,8 @@
 //! In every recording, a cause follows from its events: it stays if the plan and the names of the
 //! steps change, and goes with the events.
 //!
-//! The tests over all recordings take minutes, so `make test` takes every fifth one.
-//! `make test-long` takes all.
+//! The tests over all recordings take minutes, so `make it` takes every fifth one.
+//! `make test-slow` takes all.
 
 use std::collections::BTreeSet;
 use std::fs;
