@@ -17,7 +17,7 @@ use kafka_chaos::ids::HostPort;
 use tempfile::TempDir;
 
 use self::matrix::{Started, State};
-use crate::program::{chaos, text};
+use crate::program::{chaos, chaos_after, text};
 use crate::released::files;
 
 const FAULT_OPTIONS: &str = "--allow-faults --allow-exec --node-map nodes.toml";
@@ -267,11 +267,9 @@ async fn a_watch_under_nohup_ignores_a_hangup_and_says_that_it_ended_early() {
                 = '0s', steady = '1s', recovery = '1s' }\ntopic = [{ name = 't', partitions = 1, \
                 replication = 3 }]\nproducers = [{ name = 'g', topics = ['t'], rate = '10/s' }]";
     std::fs::write(fake.folder.path().join("watch.toml"), plan).unwrap();
-    let watch = fake.chaos("run watch.toml --out watch");
-    let mut nohup = Command::new("nohup");
+    let mut nohup = chaos_after(&["nohup"], &["run", "watch.toml", "--out", "watch"]);
     nohup
-        .arg(watch.get_program())
-        .args(watch.get_args())
+        .args(["--bootstrap", &fake.listeners[0].to_string()])
         .current_dir(&fake.folder)
         .env("XDG_STATE_HOME", fake.folder.path());
     let mut started = Started::of(nohup);

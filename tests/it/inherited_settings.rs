@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::program::text;
+use crate::program::{chaos_after, text};
 
 /// Checks a plan with a schema and compressed records, after these shell commands.
 fn check_after(setup: &str) -> (Option<i32>, String) {
@@ -30,6 +30,23 @@ fn check_after(setup: &str) -> (Option<i32>, String) {
 fn an_ignored_sigchld_does_not_hide_the_exit_status_of_a_child() {
     let (code, output) = check_after("trap '' CHLD");
     assert_eq!(code, Some(0), "{output}");
+}
+
+#[test]
+fn a_test_starts_chaos_without_the_signals_that_its_own_parent_ignores() {
+    // `grep` stands in for the program, and prints the signals that it ignores.
+    let probe = chaos_after(&["sh", "-c", "exec grep SigIgn /proc/self/status"], &[]);
+    let output = Command::new("sh")
+        .args(["-c", "trap '' HUP INT QUIT TERM TSTP; exec \"$@\"", "sh"])
+        .arg(probe.get_program())
+        .args(probe.get_args())
+        .output()
+        .unwrap();
+    let printed = text(&output);
+    let mask = printed.trim_start_matches("SigIgn:").trim();
+    // The C library reserves signals 32 and 33, so nothing can reset those.
+    let standard_signals = (1 << 31) - 1;
+    assert_eq!(u64::from_str_radix(mask, 16).unwrap() & standard_signals, 0);
 }
 
 #[test]

@@ -2,8 +2,8 @@
 //! of the jump.
 
 use std::path::Path;
-use std::process::Command;
 
+use crate::command::chaos_after;
 use crate::plans::one_node;
 use crate::program::{Running, leftovers, run_command};
 use crate::results::events;
@@ -26,11 +26,10 @@ async fn a_clock_jump_during_a_run_changes_no_metric() {
     let offset = folder.path().join("offset");
     std::fs::write(&offset, "+0").unwrap();
     let (program, out) = run_command(folder.path(), &one_node("5s", ""));
-    let mut faked = Command::new(program.get_program());
-    faked
-        .args(program.get_args())
-        .env("NO_COLOR", "1")
-        .env("LD_PRELOAD", library);
+    // Only `chaos` may load the library: a program before it would leave its shared memory behind.
+    let arguments = program.get_args().skip_while(|word| *word != "run");
+    let mut faked = chaos_after(&[&format!("LD_PRELOAD={library}")], &[]);
+    faked.args(arguments);
     // Fake only the wall clock, and reread the offset file on every call.
     faked
         .env("FAKETIME_TIMESTAMP_FILE", &offset)
