@@ -103,7 +103,8 @@ pub(crate) fn for_each(check: impl Fn(&mut Example, &Path) -> bool) -> usize {
 
 /// Every document that may show commands.
 pub(crate) fn documents(root: &Path) -> Vec<PathBuf> {
-    let mut found = vec![root.join("README.md"), root.join("CONTRIBUTING.md")];
+    let mut found =
+        Vec::from(["README.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(|name| root.join(name)));
     let pages = ["docs", "docs/reference"]
         .into_iter()
         .flat_map(|folder| fs::read_dir(root.join(folder)).unwrap())

@@ -536,7 +536,7 @@ fn runs_of_the_seventh_release() {
     }
 }
 
-/// docs/upgrading.md relies on this. The names are those in the application's script.
+/// CHANGELOG.md relies on this. The names are those in the application's script.
 #[test]
 fn a_report_names_the_real_topics_and_group_that_an_application_of_the_seventh_release_used() {
     let output = chaos_in(
