@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::inline::{self, InlineFile};
 use super::program::Compose;
-use super::{file, mounts};
+use super::{file, mounts, secrets};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::owner::Owner;
 use crate::cluster::{RunId, labels};
@@ -46,6 +46,8 @@ pub(crate) struct Definition {
     /// The run's own project.
     pub(super) private: Value,
     pub(super) inline_files: Vec<InlineFile>,
+    /// The values of the `secrets:` of all services that run.
+    pub(super) declared_secrets: Vec<String>,
     pub(crate) notes: Vec<String>,
     pub(crate) warnings: Vec<String>,
 }
@@ -97,9 +99,13 @@ impl Definition {
         let inline_files = inline::of_service(&compose, &private, &spec.service)
             .await
             .map_err(Unusable::Definition)?;
-        let warnings = check_engine(daemon, &private, spec, directory)
+        let declared = secrets::read(&compose, &private)
+            .await
+            .map_err(Unusable::Definition)?;
+        let mut warnings = check_engine(daemon, &private, spec, directory)
             .await
             .map_err(Unusable::Environment)?;
+        warnings.extend(declared.warnings);
         let mut notes = Vec::from_iter(
             files[1..]
                 .iter()
@@ -117,6 +123,7 @@ impl Definition {
             original,
             private,
             inline_files,
+            declared_secrets: declared.values,
             notes,
             warnings,
         })

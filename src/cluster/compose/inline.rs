@@ -8,8 +8,8 @@ use super::program::{Compose, unescaped};
 /// It has no `Debug`, because the content may be a secret.
 pub(super) struct InlineFile {
     path: String,
-    pub(super) content: String,
-    pub(super) is_secret: bool,
+    content: String,
+    is_secret: bool,
     mode: u32,
     owner: [u64; 2],
 }

@@ -9,6 +9,7 @@ mod file;
 mod inline;
 mod mounts;
 mod program;
+mod secrets;
 mod services;
 
 use std::collections::{BTreeMap, HashMap};
@@ -51,6 +52,8 @@ pub(crate) struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
     inline_files: Vec<InlineFile>,
+    /// The values of the `secrets:` of all its services.
+    declared_secrets: Vec<String>,
     /// `None`: the service is on the host's network.
     pub(crate) subnet: Option<AppSubnet>,
     pub(crate) names: Option<Arc<NameServer>>,
@@ -88,6 +91,7 @@ impl Project {
             original,
             mut private,
             inline_files,
+            declared_secrets,
             ..
         } = definition;
         let cleanup = CleanupGuard(LastResort::armed(daemon.address(), run));
@@ -138,9 +142,10 @@ impl Project {
             }
         }
         for other in &spec.with {
+            let is_one_off = file::is_one_off(&original, other);
             let ready = tokio::time::timeout(
                 COMMAND_TIMEOUT,
-                until_ready(daemon, run, other, file::is_one_off(&original, other)),
+                until_ready(daemon, run, other, is_one_off, &declared_secrets),
             )
             .await;
             ready.map_err(|_| {
@@ -171,6 +176,7 @@ impl Project {
             host,
             template,
             inline_files,
+            declared_secrets,
             subnet,
             names: None,
             run: run.clone(),
@@ -216,7 +222,10 @@ impl Project {
     pub(crate) async fn disconnect_services(&self) -> Vec<String> {
         let mut exits = Vec::new();
         for service in &self.services {
-            exits.extend(services::exit_of(self.host.daemon(), &self.run, service).await);
+            let daemon = self.host.daemon();
+            exits.extend(
+                services::exit_of(daemon, &self.run, service, &self.declared_secrets).await,
+            );
         }
         if let Some((proxy, _)) = &self.proxy {
             proxy.close();
@@ -234,15 +243,10 @@ impl Project {
     }
 
     pub(crate) fn secrets(&self) -> Vec<String> {
-        let inline = self
-            .inline_files
-            .iter()
-            .filter(|file| file.is_secret && !file.content.is_empty())
-            .map(|file| file.content.clone());
-        services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref())
-            .into_iter()
-            .chain(inline)
-            .collect()
+        let mut secrets =
+            services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref());
+        secrets.extend_from_slice(&self.declared_secrets);
+        secrets
     }
 
     /// The request's environment overrides the service's. `command` replaces its entry point, and

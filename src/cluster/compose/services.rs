@@ -111,6 +111,7 @@ pub(super) async fn until_ready(
     run: &RunId,
     service: &str,
     is_one_off: bool,
+    declared_secrets: &[String],
 ) -> Result<(), String> {
     loop {
         let container = inspect(daemon, run, service).await?;
@@ -120,7 +121,9 @@ pub(super) async fn until_ready(
             state.health.and_then(|health| health.status),
         ) {
             (false, _) if state.exit_code == Some(0) => return Ok(()),
-            (false, _) => return Err(describe_exit(daemon, service, container).await),
+            (false, _) => {
+                return Err(describe_exit(daemon, service, container, declared_secrets).await);
+            }
             (true, Some(HealthStatusEnum::UNHEALTHY)) if !is_one_off => {
                 return Err(format!(
                     "the service `{service}` is unhealthy; `docker compose up {service}` may show \
@@ -136,7 +139,12 @@ pub(super) async fn until_ready(
 }
 
 /// `None` if it is running.
-pub(super) async fn exit_of(daemon: &Daemon, run: &RunId, service: &str) -> Option<String> {
+pub(super) async fn exit_of(
+    daemon: &Daemon,
+    run: &RunId,
+    service: &str,
+    declared_secrets: &[String],
+) -> Option<String> {
     let found = tokio::time::timeout(INSPECT_TIMEOUT, inspect(daemon, run, service)).await;
     match found.unwrap_or_else(|_| Err("the container engine did not respond".to_owned())) {
         Ok(container)
@@ -147,7 +155,7 @@ pub(super) async fn exit_of(daemon: &Daemon, run: &RunId, service: &str) -> Opti
         {
             None
         }
-        Ok(container) => Some(describe_exit(daemon, service, container).await),
+        Ok(container) => Some(describe_exit(daemon, service, container, declared_secrets).await),
         Err(why) => Some(format!(
             "it is unknown whether the service `{service}` still ran: {why}"
         )),
@@ -158,6 +166,7 @@ async fn describe_exit(
     daemon: &Daemon,
     service: &str,
     container: ContainerInspectResponse,
+    declared_secrets: &[String],
 ) -> String {
     let code = container
         .state
@@ -179,7 +188,7 @@ async fn describe_exit(
         .unwrap_or_default();
     let config = container.config.unwrap_or_default();
     let secrets = secrets(config.cmd.as_deref(), config.env.as_deref());
-    let last = Masker::new(secrets)
+    let last = Masker::new(secrets.iter().chain(declared_secrets))
         .mask(&log)
         .last_line(LINE_CHARS_MAX)
         .map(|line| format!(": {line}"));
