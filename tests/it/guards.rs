@@ -6,6 +6,7 @@ mod cluster;
 mod groups;
 mod lease;
 mod load;
+mod logs;
 #[path = "../support/guards/mod.rs"]
 mod matrix;
 mod rules;

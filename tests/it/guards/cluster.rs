@@ -1,7 +1,8 @@
 //! Three fake brokers that keep topics and count the bytes written to them. A broker is down while
 //! the file `down-ID` exists. The user may not describe the quorum while the file `no-quorum`
 //! exists, or the log directories with `no-log-dirs`, which the test's own client still may.
-//! `fail-next-alter` makes one change of properties fail.
+//! `fail-next-alter` makes one change of properties fail. With `old-apis`, the brokers lack
+//! ListTransactions and the later versions of LeaveGroup, as Kafka 2.3 does.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,15 +23,13 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 };
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
-use kafka_protocol::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
-};
 use kafka_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 use kafka_protocol::messages::*;
 
 use super::groups::Groups;
+use super::logs::Logs;
 use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
 use super::rules::Rules;
 use crate::fake_broker::messages::{self, text};
@@ -64,6 +63,7 @@ struct Cluster {
     /// The dynamic value of [`PROPERTY`].
     property: Option<String>,
     groups: Groups,
+    logs: Logs,
     rules: Rules,
 }
 
@@ -88,6 +88,7 @@ pub(super) fn start(state: State, folder: PathBuf) -> Vec<HostPort> {
         topics,
         property: None,
         groups: Groups::new(),
+        logs: Logs::default(),
         rules,
     }));
     let listen = |id| {
@@ -154,7 +155,11 @@ impl Cluster {
             ApiKey::IncrementalAlterConfigs => call.respond(|request| self.alter(request)),
             ApiKey::CreateTopics => call.respond(|request| self.create(request)),
             ApiKey::DeleteTopics => call.respond(|request| self.delete(request)),
-            ApiKey::ListOffsets => call.respond(offsets),
+            ApiKey::ListOffsets if call.client_id.as_str() == "test" => {
+                call.respond(|request| self.logs.offsets(request))
+            }
+            // The brokers serve no Fetch request, so an audit must find nothing to read.
+            ApiKey::ListOffsets => call.respond(|request| Logs::default().offsets(request)),
             ApiKey::ListPartitionReassignments if self.folder.join("no-reassignments").exists() => {
                 call.reply(
                     &ListPartitionReassignmentsResponse::default()
@@ -163,11 +168,17 @@ impl Cluster {
             }
             ApiKey::ListPartitionReassignments => call.reply(&self.reassignments()),
             ApiKey::ListGroups => call.reply(&self.groups.list()),
-            ApiKey::DescribeGroups => {
-                let group = DescribedGroup::default()
-                    .with_error_code(self.coordinator_error("group", "Describe"));
-                call.reply(&DescribeGroupsResponse::default().with_groups(vec![group]))
-            }
+            ApiKey::DescribeGroups => call.respond(|request: DescribeGroupsRequest| {
+                let group = self.groups.describe(&request.groups[0]).unwrap_or_else(|| {
+                    DescribedGroup::default()
+                        .with_error_code(self.coordinator_error("group", "Describe"))
+                });
+                DescribeGroupsResponse::default().with_groups(vec![group])
+            }),
+            ApiKey::JoinGroup => call.respond(|request| self.groups.join(&request)),
+            ApiKey::LeaveGroup if !self.rules.allows("group", "Read") => call
+                .reply(&LeaveGroupResponse::default().with_error_code(GROUP_AUTHORIZATION_FAILED)),
+            ApiKey::LeaveGroup => call.respond(|request| self.groups.leave(&request)),
             ApiKey::Heartbeat => call.reply(
                 &HeartbeatResponse::default()
                     .with_error_code(self.coordinator_error("group", "Read")),
@@ -192,11 +203,17 @@ impl Cluster {
                 )
             }
             ApiKey::OffsetFetch => call.respond(|request| self.groups.fetch(request)),
-            ApiKey::InitProducerId => call.reply(
-                &InitProducerIdResponse::default()
-                    .with_producer_id(ProducerId(1))
-                    .with_producer_epoch(0),
-            ),
+            ApiKey::InitProducerId => call.respond(|request: InitProducerIdRequest| {
+                if request.transactional_id.is_some() && !self.rules.allows("transaction", "Write")
+                {
+                    return InitProducerIdResponse::default()
+                        .with_error_code(TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+                }
+                self.logs.init(&request)
+            }),
+            // As in Kafka, only the coordinator lists a transaction.
+            ApiKey::ListTransactions if broker == 1 => call.reply(&self.logs.transactions()),
+            ApiKey::ListTransactions => call.reply(&ListTransactionsResponse::default()),
             ApiKey::Produce => call.produce(|request| self.append(request)),
             // The commands are interrupted before they depend on any other.
             _ => Reply::close(),
@@ -207,7 +224,7 @@ impl Cluster {
     /// replicas show what is missing.
     fn versions(&self) -> ApiVersionsResponse {
         let lists_fenced = !matches!(self.state, State::Stopped | State::AllButOneDown);
-        messages::api_versions(&[
+        let mut ranges = vec![
             (ApiKey::ApiVersions, 0, 4),
             (ApiKey::Metadata, 0, 12),
             (ApiKey::DescribeCluster, 0, if lists_fenced { 2 } else { 1 }),
@@ -232,7 +249,14 @@ impl Cluster {
             (ApiKey::InitProducerId, 0, 4),
             (ApiKey::Produce, 3, 9),
             (ApiKey::Fetch, 4, 12),
-        ])
+            (ApiKey::JoinGroup, 0, 5),
+        ];
+        if self.folder.join("old-apis").exists() {
+            ranges.push((ApiKey::LeaveGroup, 0, 2));
+        } else {
+            ranges.extend([(ApiKey::LeaveGroup, 0, 5), (ApiKey::ListTransactions, 0, 1)]);
+        }
+        messages::api_versions(&ranges)
     }
 
     fn metadata(&self, request: MetadataRequest) -> MetadataResponse {
@@ -465,6 +489,7 @@ impl Cluster {
     }
 
     fn append(&mut self, request: &ProduceRequest) -> ProduceResponse {
+        self.logs.append(request);
         messages::produced(request, |topic, data, response| {
             let Some(partitions) = self.topics.get_mut(topic.name.as_str()) else {
                 return response.with_error_code(UNKNOWN_TOPIC);
@@ -487,23 +512,4 @@ fn quorum() -> DescribeQuorumResponse {
         .with_topic_name(TopicName(text("__cluster_metadata")))
         .with_partitions(vec![partition]);
     DescribeQuorumResponse::default().with_topics(vec![topic])
-}
-
-fn offsets(request: ListOffsetsRequest) -> ListOffsetsResponse {
-    let topics = request.topics.into_iter().map(|topic| {
-        let empty = |index| {
-            ListOffsetsPartitionResponse::default()
-                .with_partition_index(index)
-                .with_offset(0)
-        };
-        let partitions = topic
-            .partitions
-            .iter()
-            .map(|partition| empty(partition.partition_index))
-            .collect();
-        ListOffsetsTopicResponse::default()
-            .with_name(topic.name)
-            .with_partitions(partitions)
-    });
-    ListOffsetsResponse::default().with_topics(topics.collect())
 }

@@ -1,8 +1,10 @@
-//! The consumer groups of the fake cluster. They have committed offsets, and no members.
+//! The consumer groups of the fake cluster. They have committed offsets, and members whose sessions
+//! never expire.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
+use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
@@ -15,14 +17,55 @@ use kafka_protocol::messages::*;
 use super::matrix::GROUP;
 use crate::fake_broker::messages::text;
 
+const NON_EMPTY_GROUP: i16 = 68;
 const GROUP_ID_NOT_FOUND: i16 = 69;
 
-/// The offsets of each group, by topic and partition.
-pub(super) struct Groups(BTreeMap<String, BTreeMap<(String, i32), i64>>);
+#[derive(Default)]
+struct Group {
+    /// By topic and partition.
+    offsets: BTreeMap<(String, i32), i64>,
+    members: BTreeSet<String>,
+}
+
+pub(super) struct Groups(BTreeMap<String, Group>);
 
 impl Groups {
     pub(super) fn new() -> Self {
-        Self([(GROUP.to_owned(), [(("orders".to_owned(), 0), 0)].into())].into())
+        let group = Group {
+            offsets: [(("orders".to_owned(), 0), 0)].into(),
+            ..Group::default()
+        };
+        Self([(GROUP.to_owned(), group)].into())
+    }
+
+    pub(super) fn join(&mut self, request: &JoinGroupRequest) -> JoinGroupResponse {
+        let group = self.0.entry(request.group_id.to_string()).or_default();
+        let member = format!("member-{}", group.members.len());
+        group.members.insert(member.clone());
+        JoinGroupResponse::default()
+            .with_protocol_name(Some(text("range")))
+            .with_member_id(text(&member))
+    }
+
+    pub(super) fn leave(&mut self, request: &LeaveGroupRequest) -> LeaveGroupResponse {
+        if let Some(group) = self.0.get_mut(request.group_id.as_str()) {
+            // Before version 3, a request has one member.
+            group.members.remove(request.member_id.as_str());
+            for member in &request.members {
+                group.members.remove(member.member_id.as_str());
+            }
+        }
+        LeaveGroupResponse::default()
+    }
+
+    pub(super) fn describe(&self, id: &GroupId) -> Option<DescribedGroup> {
+        let members = self.0.get(id.as_str())?.members.iter();
+        let members = members.map(|id| DescribedGroupMember::default().with_member_id(text(id)));
+        Some(
+            DescribedGroup::default()
+                .with_group_id(id.clone())
+                .with_members(members.collect()),
+        )
     }
 
     pub(super) fn list(&self) -> ListGroupsResponse {
@@ -36,10 +79,13 @@ impl Groups {
     pub(super) fn delete(&mut self, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
         let mut response = DeleteGroupsResponse::default();
         for id in request.groups_names {
-            let code = if self.0.remove(id.as_str()).is_some() {
-                0
-            } else {
-                GROUP_ID_NOT_FOUND
+            let code = match self.0.get(id.as_str()) {
+                None => GROUP_ID_NOT_FOUND,
+                Some(group) if !group.members.is_empty() => NON_EMPTY_GROUP,
+                Some(_) => {
+                    self.0.remove(id.as_str());
+                    0
+                }
             };
             response.results.push(
                 DeletableGroupResult::default()
@@ -51,7 +97,7 @@ impl Groups {
     }
 
     pub(super) fn commit(&mut self, request: OffsetCommitRequest) -> OffsetCommitResponse {
-        let offsets = self.0.entry(request.group_id.to_string()).or_default();
+        let Group { offsets, .. } = self.0.entry(request.group_id.to_string()).or_default();
         let mut response = OffsetCommitResponse::default();
         for topic in request.topics {
             let mut partitions = Vec::new();
@@ -79,9 +125,8 @@ impl Groups {
         let mut response = OffsetFetchResponse::default();
         for group in request.groups {
             let mut topics = Vec::new();
-            for ((topic, index), offset) in
-                self.0.get(group.group_id.as_str()).into_iter().flatten()
-            {
+            let found = self.0.get(group.group_id.as_str());
+            for ((topic, index), offset) in found.into_iter().flat_map(|found| &found.offsets) {
                 let partition = OffsetFetchResponsePartitions::default()
                     .with_partition_index(*index)
                     .with_committed_offset(*offset);

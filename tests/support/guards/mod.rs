@@ -11,6 +11,7 @@
 mod applications;
 mod disk_space;
 mod lease;
+mod offsets;
 mod output;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,12 +25,13 @@ use kafka_chaos::ids::HostPort;
 use kafka_chaos::kafka::admin::Traffic;
 use kafka_chaos::kafka::net::rpc::Rpc;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, GroupId,
-    MetadataRequest, MetadataResponse, OffsetFetchRequest,
+    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, MetadataRequest,
+    MetadataResponse,
 };
 use tempfile::NamedTempFile;
+
+use self::offsets::Offsets;
 
 /// The size of broker 2's disk in the states that name it.
 pub(crate) const SMALL_DISK_BYTES: i64 = 64 << 20;
@@ -40,7 +42,6 @@ const MIN_ISR: usize = 2;
 pub(crate) const PROPERTY: &str = "log.cleaner.backoff.ms";
 const BROKER_RESOURCE: i8 = 4;
 pub(crate) const GROUP: &str = "billing";
-const COORDINATOR_LOAD_IN_PROGRESS: i16 = 14;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -260,8 +261,9 @@ pub(crate) struct Observation {
     responding: BTreeSet<i32>,
     topics: BTreeSet<String>,
     property: Option<String>,
-    /// The offsets of [`GROUP`], by topic and partition.
-    committed: BTreeMap<(String, i32), i64>,
+    /// The offsets of the user's groups, by group, topic and partition.
+    committed: BTreeMap<(String, String, i32), i64>,
+    offsets: Offsets,
     /// The user's partitions without a live member of their ISR.
     offline: usize,
     below_min_isr: usize,
@@ -271,8 +273,8 @@ pub(crate) struct Observation {
     bytes_for_broker_2: i64,
 }
 
-async fn query(listener: &HostPort) -> Option<(MetadataResponse, DescribeLogDirsResponse)> {
-    let mut rpc = Rpc::connect(
+async fn connect(listener: &HostPort) -> Option<Rpc> {
+    Rpc::connect(
         listener,
         &"test".into(),
         TIMEOUT,
@@ -280,7 +282,11 @@ async fn query(listener: &HostPort) -> Option<(MetadataResponse, DescribeLogDirs
         &Traffic::default(),
     )
     .await
-    .ok()?;
+    .ok()
+}
+
+async fn query(listener: &HostPort) -> Option<(MetadataResponse, DescribeLogDirsResponse)> {
+    let mut rpc = connect(listener).await?;
     let metadata = MetadataRequest::default()
         .with_topics(None)
         .with_allow_auto_topic_creation(false);
@@ -297,15 +303,7 @@ async fn query(listener: &HostPort) -> Option<(MetadataResponse, DescribeLogDirs
 }
 
 async fn property(listener: &HostPort) -> Option<String> {
-    let mut rpc = Rpc::connect(
-        listener,
-        &"test".into(),
-        TIMEOUT,
-        &Clock::real(),
-        &Traffic::default(),
-    )
-    .await
-    .ok()?;
+    let mut rpc = connect(listener).await?;
     let broker = DescribeConfigsResource::default()
         .with_resource_type(BROKER_RESOURCE)
         .with_resource_name("0".into());
@@ -324,40 +322,6 @@ async fn property(listener: &HostPort) -> Option<String> {
             .as_ref()?
             .to_string(),
     )
-}
-
-/// Only the group's coordinator returns any.
-async fn committed(listener: &HostPort) -> Option<BTreeMap<(String, i32), i64>> {
-    let mut rpc = Rpc::connect(
-        listener,
-        &"test".into(),
-        TIMEOUT,
-        &Clock::real(),
-        &Traffic::default(),
-    )
-    .await
-    .ok()?;
-    let group = OffsetFetchRequestGroup::default()
-        .with_group_id(GroupId(GROUP.into()))
-        .with_topics(None);
-    let request = OffsetFetchRequest::default().with_groups(vec![group]);
-    loop {
-        let group = rpc.call(&request, TIMEOUT).await.ok()?.groups.pop()?;
-        if group.error_code == COORDINATOR_LOAD_IN_PROGRESS {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            continue;
-        }
-        let mut offsets = BTreeMap::new();
-        for topic in &group.topics {
-            for partition in &topic.partitions {
-                offsets.insert(
-                    (topic.name.to_string(), partition.partition_index),
-                    partition.committed_offset,
-                );
-            }
-        }
-        return Some(offsets);
-    }
 }
 
 /// A command that is running, and its output. Dropping it kills the command.
@@ -550,7 +514,22 @@ impl Cluster<'_> {
         .await;
     }
 
-    /// Brokers apply a deletion a moment after the controller.
+    /// For a command that may not write to the user's topics: their last stable offsets must not
+    /// have moved either.
+    pub(crate) async fn until_untouched(&self, before: &Observation) {
+        self.until_restored(before).await;
+        let now = self.observe().await;
+        for (partition, stable) in &before.offsets.stable {
+            assert_eq!(
+                now.offsets.stable.get(partition),
+                Some(stable),
+                "the last stable offset of {partition:?}"
+            );
+        }
+    }
+
+    /// Waits until the brokers, topics, groups, committed offsets and open transactions are as
+    /// before. Brokers apply a deletion a moment after the controller.
     pub(crate) async fn until_restored(&self, before: &Observation) {
         let is_restored = async || {
             let mut now = self.observe().await;
@@ -672,7 +651,11 @@ impl Cluster<'_> {
         };
         let output = started.output();
         assert_eq!(harm, None, "{:?}: `{command}`\n{output}", self.state);
-        self.until_restored(&before).await;
+        if command.contains("--allow-writes") {
+            self.until_restored(&before).await;
+        } else {
+            self.until_untouched(&before).await;
+        }
         (status.code(), output, has_written)
     }
 
@@ -690,12 +673,11 @@ impl Cluster<'_> {
             ..Observation::default()
         };
         found.property = property(&self.listeners[0]).await;
-        for (id, _) in &responses {
-            found.committed.extend(
-                committed(&self.listeners[*id as usize])
-                    .await
-                    .unwrap_or_default(),
-            );
+        for (id, (metadata, _)) in &responses {
+            let listener = &self.listeners[*id as usize];
+            if found.add_offsets(listener, metadata).await.is_none() {
+                found.responding.remove(id);
+            }
         }
         let mut sizes = BTreeMap::new();
         for topic in responses
@@ -753,6 +735,7 @@ impl Observation {
             || self.topics != other.topics
             || self.property != other.property
             || self.committed != other.committed
+            || self.offsets.differs_from(&other.offsets)
     }
 }
 
