@@ -101,20 +101,16 @@ impl Tracker {
     /// Reports the transactions of earlier processes that no coordinator has had a reason to abort
     /// yet.
     pub(super) fn report_open_transactions(&mut self, now: Moment) {
-        for (id, (instance, ended, open)) in std::mem::take(&mut self.transactions.left_open) {
-            if !open.is_committing
-                && now < open.since + self.transaction_timeout.saturating_sub(ABORT_INTERVAL)
-            {
-                self.transactions.counts.aborted -= 1;
-                self.transactions.counts.indeterminate += 1;
-                let partitions = Vec::from_iter(open.partitions);
+        let timeout = self.transaction_timeout.saturating_sub(ABORT_INTERVAL);
+        for (id, (instance, ended, open)) in &self.transactions.left_open {
+            if !open.is_committing && now < open.since + timeout {
                 self.outbox.event(
                     now,
                     AppEvent::TransactionLeftOpen {
-                        instance,
-                        id,
-                        partitions,
-                        for_us: now.micros_from(ended),
+                        instance: *instance,
+                        id: id.clone(),
+                        partitions: open.partitions.iter().cloned().collect(),
+                        for_us: now.micros_from(*ended),
                     },
                 );
             }
@@ -159,6 +155,13 @@ impl Tracker {
     }
 
     pub(super) fn report_transactions(&mut self, at: Moment) {
+        // An abandoned transaction is aborted only by a successor or by its timeout.
+        for (_, _, open) in std::mem::take(&mut self.transactions.left_open).into_values() {
+            if !open.is_committing && at < open.since + self.transaction_timeout {
+                self.transactions.counts.aborted -= 1;
+                self.transactions.counts.indeterminate += 1;
+            }
+        }
         if self
             .instances
             .values()

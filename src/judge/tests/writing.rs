@@ -1,6 +1,7 @@
 //! Whole runs that compare broken producers with healthy ones.
 
 use super::*;
+use crate::record::groups::GroupEvent;
 
 const COORDINATOR_NOT_AVAILABLE: ErrorCode = ErrorCode(15);
 
@@ -357,6 +358,43 @@ fn the_records_of_a_commit_without_a_response_are_counted_apart() {
         );
         script.exit(40, 137);
         assert!(script.events(100).contains(&expected), "{expected:?}");
+    }
+}
+
+#[test]
+fn a_transaction_is_not_counted_as_aborted_while_it_is_open() {
+    let init = || Body::InitTransactions {
+        id: "copier".to_owned(),
+        timeout: Duration::from_secs(60),
+    };
+    // The counts of aborted and indeterminate transactions.
+    for (exits, has_successor, end_ms, expected) in [
+        (false, false, 1_000, (0, 1)),
+        (true, false, 1_000, (0, 1)),
+        // Its timeout has passed, but the coordinator looks only every 10 s.
+        (true, false, 65_000, (0, 1)),
+        (true, false, 71_000, (1, 0)),
+        (false, true, 1_000, (1, 0)),
+    ] {
+        let mut script = Script::new(Role::App);
+        script.exchange(0, ApiKey::InitProducerId, init(), None);
+        let batch = script.send_in(10, 1, 10, Some("copier".to_owned()));
+        script.respond(20, 1, &batch, &result(None));
+        if exits {
+            script.exit(40, 137);
+        }
+        if has_successor {
+            script.exchange(50, ApiKey::InitProducerId, init(), None);
+        }
+        let events = script.all_events(end_ms);
+        let counts = events.iter().find_map(|event| match event {
+            Event::ConsumerGroup(envelope) => match envelope.event {
+                GroupEvent::Transactions(counts) => Some((counts.aborted, counts.indeterminate)),
+                _ => None,
+            },
+            _ => None,
+        });
+        assert_eq!(counts, Some(expected), "{exits}, {has_successor}, {end_ms}");
     }
 }
 
