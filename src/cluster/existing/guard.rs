@@ -84,7 +84,7 @@ impl SafetyCheck<'_> {
         candidates: &[Candidate],
         down: &BTreeSet<BrokerId>,
     ) -> Result<(), Blocker> {
-        let health = health(self, down)
+        let health = health(self, candidates, down)
             .await
             .map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
         let check = |one: &Candidate| {
@@ -133,6 +133,7 @@ async fn health(
         survey,
         prefix,
     }: SafetyCheck<'_>,
+    candidates: &[Candidate],
     down: &BTreeSet<BrokerId>,
 ) -> Result<Health, Blocker> {
     let up = Vec::from_iter(
@@ -141,11 +142,25 @@ async fn health(
             .iter()
             .filter(|broker| !down.contains(&broker.id)),
     );
-    // Allowing faults on the only broker implies accepting an outage. Without the registrations, a
-    // hidden topic could have another broker.
+    // Allowing faults on the only broker implies accepting an outage, but not the loss of its data.
+    // Without the registrations, a hidden topic could have another broker.
     let is_only_broker = survey.brokers.len() == 1 && survey.missing.is_empty();
-    // If no broker is up, the last one passed this check earlier.
-    if (is_only_broker && survey.lists_fenced && survey.retired.is_empty()) || up.is_empty() {
+    let mut volatile = candidates.iter().filter(|candidate| candidate.loses_data);
+    if up.is_empty() {
+        // The last broker passed this check earlier, but perhaps only for a pause.
+        return match volatile.find(|candidate| down.contains(&candidate.node)) {
+            Some(candidate) => Err(Blocker::Passing(format!(
+                "broker {} is not back, so its partitions are unknown",
+                candidate.node
+            ))),
+            None => Ok(Health::default()),
+        };
+    }
+    if is_only_broker
+        && survey.lists_fenced
+        && survey.retired.is_empty()
+        && volatile.next().is_none()
+    {
         return Ok(Health::default());
     }
     if survey.cluster_id.starts_with(REDPANDA) && !is_only_broker {
@@ -186,7 +201,11 @@ async fn health(
             && !is_leftover(&topic.name)
     });
     if view.topics.is_empty() || is_only_broker {
-        return Ok(Health::default());
+        return Ok(Health {
+            topics: view.topics,
+            accepts_outage: is_only_broker,
+            ..Health::default()
+        });
     }
     let min_isr = min_isr(&admin, &view).await?;
     let quorum = if survey.voters.is_empty() {
@@ -228,6 +247,7 @@ async fn health(
         min_isr,
         brokers: survey.broker_ids().into_iter().collect_tree(),
         quorum,
+        accepts_outage: false,
     })
 }
 
@@ -298,4 +318,45 @@ async fn min_isr(admin: &Admin, view: &ClusterView) -> Result<BTreeMap<TopicName
         ))),
     };
     names.into_iter().map(of_topic).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::fixtures;
+    use crate::kafka::admin::fake::one_broker;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_only_broker_may_go_offline_but_not_lose_the_users_data() {
+        let (state, broker) = one_broker().await;
+        state.lock().unwrap().log_dirs_version = Some(4);
+        let endpoint = &fixtures::endpoint(vec![broker.host_port()]);
+        for (topic, loses_data, is_refused) in [
+            ("orders", true, true),
+            ("orders", false, false),
+            ("chaos-1a2b3c4d-t", true, false),
+        ] {
+            state.lock().unwrap().topics = [(topic.to_owned(), vec![vec![1]])].into();
+            for lists_fenced in [false, true] {
+                let survey = &Survey {
+                    lists_fenced,
+                    ..endpoint.survey().await.unwrap()
+                };
+                let guard = SafetyCheck {
+                    endpoint,
+                    survey,
+                    prefix: "chaos-1a2b3c4d-",
+                };
+                let candidate = Candidate::new(BrokerId(1), loses_data);
+                let refusal = guard.check_now(&[candidate]).await.err();
+                let expected = "a fault on node 1 is refused: it would lose its replica of \
+                                orders/0; put its log directory on a persistent volume";
+                assert_eq!(
+                    refusal.map(|error| error.to_string()).as_deref(),
+                    is_refused.then_some(expected),
+                    "{topic}, {loses_data}, {lists_fenced}"
+                );
+            }
+        }
+    }
 }

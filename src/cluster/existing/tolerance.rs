@@ -35,6 +35,8 @@ pub(super) struct Health {
     pub(super) brokers: BTreeSet<BrokerId>,
     /// `None` in ZooKeeper mode.
     pub(super) quorum: Option<QuorumView>,
+    /// The cluster has one broker, so any fault takes its partitions offline.
+    pub(super) accepts_outage: bool,
 }
 
 /// A node that is about to get a fault.
@@ -75,7 +77,19 @@ impl Health {
             })
         };
         for (topic, partition) in partitions() {
-            self.check_replicas(topic, partition, candidate, down)?;
+            if !self.accepts_outage {
+                self.check_replicas(topic, partition, candidate.node, down)?;
+            }
+            if candidate.loses_data && partition.replicas.contains(&candidate.node) {
+                return Err(Blocker::Final(format!(
+                    "it would lose its replica of {topic}/{}; put its log directory on a \
+                     persistent volume",
+                    partition.partition
+                )));
+            }
+        }
+        if self.accepts_outage {
+            return Ok(());
         }
         if let Some((topic, error)) = self
             .topics
@@ -154,9 +168,7 @@ impl Health {
             replicas,
             ..
         }: &PartitionView,
-        &Candidate {
-            node, loses_data, ..
-        }: &Candidate,
+        node: BrokerId,
         down: &BTreeSet<BrokerId>,
     ) -> Result<(), Blocker> {
         if !replicas.contains(&node) {
@@ -186,10 +198,6 @@ impl Health {
             _ if left < needed => format!(
                 "{topic}/{partition} would fall below its min.insync.replicas of {needed}{when}; \
                  {remedy}"
-            ),
-            _ if loses_data => format!(
-                "it would lose its replica of {topic}/{partition}; put its log directory on a \
-                 persistent volume"
             ),
             _ => return Ok(()),
         }))
@@ -246,6 +254,7 @@ mod tests {
             min_isr: [("orders".into(), min_isr)].into(),
             brokers: [1, 2, 3].map(BrokerId).into(),
             quorum: None,
+            accepts_outage: false,
         }
     }
 
