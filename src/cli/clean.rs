@@ -29,8 +29,8 @@ By default, removes clusters whose `chaos` process has exited. --all also remove
                         `--keep` or
 `chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running \
                         `chaos` is never removed.
-With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their \
-                        topics and groups.
+With --bootstrap, undoes the faults of killed runs on an existing cluster, aborts their \
+                        transactions, and deletes their topics and groups.
 In either case, removes the temporary files of killed runs.")]
 pub(super) struct CleanArgs {
     /// Also remove kept clusters and whatever belongs to a process that cannot be checked
@@ -116,11 +116,7 @@ async fn containers(
 ) -> Result<(Daemon, BTreeMap<String, RunObjects>), ClusterError> {
     let daemon = Daemon::connect().await?;
     let mut runs = inventory::all(&daemon).await?;
-    // The Compose projects of a run's applications have labels of their own.
-    runs.retain(|run, _| {
-        selected
-            .is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app")))
-    });
+    runs.retain(|label, _| selected.is_none_or(|run| remove::is_part_of(label, run)));
     Ok((daemon, runs))
 }
 

@@ -10,7 +10,7 @@ use bollard::models::{ContainerCreateBody, ContainerInspectResponse, SystemInfo}
 use bollard::query_parameters::CreateContainerOptionsBuilder;
 use tokio::sync::OnceCell;
 
-use super::error::root_cause;
+use super::error::{is_engine_denial, root_cause};
 use super::{ClusterError, address};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,9 +48,10 @@ impl Daemon {
     /// # Errors
     /// [`ClusterError::EngineUnreachable`] if no engine responds there.
     pub(crate) async fn connect_to(address: &str) -> Result<Self, ClusterError> {
-        let unreachable = |reason| ClusterError::EngineUnreachable {
+        let unreachable = |reason, is_denied| ClusterError::EngineUnreachable {
             address: address.to_owned(),
             reason,
+            is_denied,
         };
         let negotiate = async {
             // Without negotiation, an engine older than the client rejects every request.
@@ -64,12 +65,10 @@ impl Daemon {
         let (docker, response) = tokio::time::timeout(CONNECT_TIMEOUT, negotiate)
             .await
             .map_err(|_| {
-                unreachable(format!(
-                    "no response within {} s",
-                    CONNECT_TIMEOUT.as_secs()
-                ))
+                let seconds = CONNECT_TIMEOUT.as_secs();
+                unreachable(format!("no response within {seconds} s"), false)
             })?
-            .map_err(|error| unreachable(root_cause(&error)))?;
+            .map_err(|error| unreachable(root_cause(&error), is_engine_denial(&error)))?;
         let api_version = docker.client_version().to_string();
         Ok(Self {
             docker,

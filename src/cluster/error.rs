@@ -1,6 +1,7 @@
 //! Cluster errors, with messages that say what to do next.
 
 use std::error::Error;
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,13 +17,15 @@ pub enum ClusterError {
     #[error(
         "cannot reach a container engine at {address}: {reason}\n  {}; `chaos doctor` checks the \
          other prerequisites",
-        engine_hint(reason)
+        engine_hint(*is_denied)
     )]
     EngineUnreachable {
         /// The address that was tried.
         address: String,
         /// The root cause of the failure.
         reason: String,
+        /// Whether this user may not use the engine.
+        is_denied: bool,
     },
     /// The current Docker context cannot be resolved to an engine address.
     #[error(
@@ -298,6 +301,9 @@ pub enum ClusterError {
         /// Whether the plan or the command line must change (exit code 2).
         is_request_fault: bool,
     },
+    /// This user may not act on a node of an existing cluster, or cannot run its command.
+    #[error("{0}")]
+    Denied(String),
     /// The plan names a Kafka image, but `--allow-exec` was not given. Exit code 2.
     #[error(
         "the plan runs the image {0} on this machine; review it with `chaos plan show`, then add \
@@ -329,8 +335,8 @@ pub enum ClusterError {
     NoZooKeeperMode(String),
 }
 
-fn engine_hint(reason: &str) -> &'static str {
-    if reason.to_lowercase().contains("permission denied") {
+fn engine_hint(is_denied: bool) -> &'static str {
+    if is_denied {
         "this user may not use its socket: run `sudo usermod -aG docker $USER`, then log in again"
     } else {
         "start it (systemctl start docker) or set DOCKER_HOST"
@@ -345,7 +351,33 @@ pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
         .to_string()
 }
 
+/// Whether the engine, or the permissions of its socket, deny a request.
+pub(super) fn is_engine_denial(error: &bollard::errors::Error) -> bool {
+    let is_denied = |cause: &(dyn Error + 'static)| {
+        cause
+            .downcast_ref::<io::Error>()
+            .is_some_and(|cause| cause.kind() == io::ErrorKind::PermissionDenied)
+    };
+    match error {
+        bollard::errors::Error::DockerResponseServerError { status_code, .. } => {
+            matches!(status_code, 401 | 403)
+        }
+        bollard::errors::Error::IOError { err } => is_denied(err),
+        _ => std::iter::successors(error.source(), |&cause| cause.source()).any(is_denied),
+    }
+}
+
 impl ClusterError {
+    /// Whether the same request cannot succeed until the user changes something.
+    pub(crate) fn is_denial(&self) -> bool {
+        match self {
+            Self::Denied(_) | Self::Context { .. } | Self::RemoteEngine { .. } => true,
+            Self::EngineUnreachable { is_denied, .. } => *is_denied,
+            Self::Engine { source, .. } => is_engine_denial(source),
+            _ => false,
+        }
+    }
+
     pub(super) fn refused(
         node: BrokerId,
         action: &'static str,
@@ -409,10 +441,11 @@ mod tests {
             (Errno::ACCESS, [true, false]),
             (Errno::CONNREFUSED, [false, true]),
         ] {
-            let reason = root_cause(&std::io::Error::from(errno));
+            let error = bollard::errors::Error::from(io::Error::from(errno));
             let text = ClusterError::EngineUnreachable {
                 address: "unix:///engine.sock".to_owned(),
-                reason,
+                reason: root_cause(&error),
+                is_denied: is_engine_denial(&error),
             }
             .to_string();
             assert_eq!(

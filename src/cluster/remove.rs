@@ -57,6 +57,26 @@ pub(crate) async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterEr
     run_within(daemon, run, REMOVE_TIMEOUT).await
 }
 
+/// Whether resources with this label belong to the run. The Compose projects of its applications
+/// have labels of their own.
+pub(crate) fn is_part_of(label: &str, run: &str) -> bool {
+    label
+        .strip_prefix(run)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with("-app"))
+}
+
+/// As [`run`], and also for the Compose projects of its applications.
+pub(super) async fn with_projects(daemon: &Daemon, id: &str) -> Result<(), ClusterError> {
+    // This comes first, because it waits for an engine that is restarting.
+    run(daemon, id).await?;
+    for label in inventory::all(daemon).await?.keys() {
+        if is_part_of(label, id) {
+            run(daemon, label).await?;
+        }
+    }
+    Ok(())
+}
+
 /// As [`run`], with another time limit.
 pub(super) async fn run_within(
     daemon: &Daemon,
@@ -447,6 +467,14 @@ mod tests {
                 "{name}: {requests:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_run_includes_the_projects_of_its_applications_and_no_other_run() {
+        assert_eq!(
+            ["r1", "r1-app0", "r10", "r10-app0", "r1-x"].map(|label| is_part_of(label, "r1")),
+            [true, true, false, false, false]
+        );
     }
 
     #[tokio::test(start_paused = true)]

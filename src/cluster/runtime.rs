@@ -163,6 +163,10 @@ pub trait Deployment: Cluster {
     fn admit_fault(&self, _: BrokerId, _: NodeAction) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
+    /// Whether a node that others use has a fault of the run, or is not back from one.
+    fn has_unrepaired_node(&self) -> bool {
+        false
+    }
     /// Called while a repaired node is not serving. Returns whether the repair is repeated, so that
     /// an exit during start-up is not final.
     fn repeat_repair(&self, _: BrokerId) -> Operation<'_, bool> {

@@ -26,6 +26,7 @@ struct Program {
     /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be
     /// restored.
     journal: Option<GroupJournal>,
+    allows_writes: bool,
     denied_write: Arc<DeniedWrite>,
     produced_bytes: Arc<AtomicU64>,
 }
@@ -79,6 +80,15 @@ impl ProxyOwner for Program {
         self.journal
             .as_ref()
             .is_none_or(|journal| journal.add(group))
+    }
+
+    fn admits_transactional_id(&self, id: &str) -> bool {
+        let is_found_later = self
+            .journal
+            .as_ref()
+            .is_none_or(|journal| journal.add_transactional_id(id));
+        // An open transaction on the run's own topics blocks no consumer of the user.
+        is_found_later || !self.allows_writes
     }
 }
 
@@ -159,6 +169,7 @@ fn config_with(
         title,
         warnings: context.warnings.clone(),
         journal: context.cluster.group_journal(),
+        allows_writes: context.allows_writes,
         denied_write,
         produced_bytes: Arc::clone(context.produced_bytes),
     }));

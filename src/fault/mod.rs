@@ -24,7 +24,7 @@ pub(crate) mod target;
 pub(crate) mod fake;
 
 pub(crate) use event::Outcome;
-pub(crate) use guard::{Guards, UndoKey};
+pub(crate) use guard::{Guards, UndoError, UndoKey};
 #[cfg(test)]
 pub(crate) use runner::StepResults;
 pub(crate) use runner::StepRunner;

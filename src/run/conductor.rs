@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
+use tokio::sync::SetOnce;
 use tokio_util::sync::DropGuard;
 
 pub(super) use self::logs::LOGS;
@@ -187,6 +188,8 @@ pub(super) async fn run_on(
         is_existing,
         guards: Arc::default(),
         is_healed,
+        late_repair: Arc::default(),
+        are_programs_ended: AtomicBool::new(false),
     };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.execute().await;
@@ -250,6 +253,9 @@ struct Run<'a> {
     is_existing: bool,
     guards: Arc<Guards>,
     is_healed: AtomicBool,
+    /// Why a fault has lasted longer than the plan says.
+    late_repair: Arc<SetOnce<String>>,
+    are_programs_ended: AtomicBool,
 }
 
 impl Run<'_> {
@@ -272,6 +278,16 @@ impl Run<'_> {
         });
         let mut pending: PendingResults =
             pending.unwrap_or_else(|error| Box::pin(async { Err(error) }));
+        // A run that ends with an error or a panic has done neither yet. Its programs could begin a
+        // transaction or join a group while the cluster is restored.
+        let ((), warnings) = tokio::join!(
+            biased;
+            self.undo_lasting_faults(&*cluster),
+            self.tear_down(&*cluster)
+        );
+        for warning in &warnings {
+            self.screen.note(Tone::Warning, warning);
+        }
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         if !self.is_existing && !self.is_shared() {
             pending = self.save_logs_if_needed(&*cluster, pending).await;
@@ -297,7 +313,7 @@ impl Run<'_> {
         if self.is_existing && down.is_none() && !self.is_healed.load(Ordering::Relaxed) {
             self.screen.note(
                 Tone::Warning,
-                "the second attempt has succeeded: all nodes and broker properties are restored",
+                "another attempt has succeeded: all nodes and broker properties are restored",
             );
         }
         // Only one error can be returned.
@@ -385,9 +401,6 @@ impl Run<'_> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(Ok(warnings)) => warnings,
             unprepared => {
-                for warning in &self.tear_down(&**cluster).await {
-                    self.screen.note(Tone::Warning, warning);
-                }
                 unprepared.transpose()?;
                 return self.empty_results(Some(&**cluster));
             }

@@ -2,6 +2,7 @@
 //! and each run's prefix.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::conductor::{ClusterSource, run_on};
 use super::disk::DiskBudget;
@@ -18,6 +19,7 @@ use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, TimedStep, Work, flatten};
 use crate::ids::{BrokerId, TopicName};
+use crate::member::heartbeat;
 use crate::model::{
     EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target,
 };
@@ -84,7 +86,10 @@ pub(super) async fn run_on_existing(
     clock: &Clock,
     stop: &Stop,
 ) -> Result<Ended, RunError> {
-    let (plan, runtime) = existing.runtime(&options.plan, &id)?;
+    let (plan, mut runtime) = existing.runtime(&options.plan, &id)?;
+    if options.site.writes_elsewhere(&plan) {
+        runtime.needs.writers_stop_time = heartbeat::STOP_TIME;
+    }
     let mut warnings = options.warnings.clone();
     let proxied = |(name, _)| {
         format!(
@@ -300,6 +305,12 @@ impl Existing {
             .iter()
             .flat_map(|group| &group.topics)
             .chain(plan.groups.iter().flat_map(|group| &group.topics));
+        let mut producer_transactional_ids = BTreeSet::new();
+        for (group, _) in plan.transactions() {
+            for index in 0..group.count {
+                producer_transactional_ids.insert(format!("{prefix}{}-{index}", group.name));
+            }
+        }
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
             overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
@@ -322,6 +333,7 @@ impl Existing {
                 .chain(transactional_groups)
                 .map(|name| format!("{prefix}{name}"))
                 .collect(),
+            producer_transactional_ids,
             read_topics: existing_among(&plan, read),
             written_topics: existing_among(
                 &plan,
@@ -334,6 +346,7 @@ impl Existing {
                 .iter()
                 .flatten()
                 .any(|one| one.needs().contains(&Capability::ClientContainers)),
+            writers_stop_time: Duration::ZERO,
             uses: uses(&plan),
             steps: flatten(&plan.steps).into_iter().map(step_access).collect(),
         };

@@ -47,6 +47,7 @@ mod options;
 mod overlaps;
 mod phases;
 mod registry;
+mod repair_watch;
 mod requests;
 mod scope;
 mod series;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use parking_lot::{Mutex, MutexGuard};
 use procfs_core::{CpuPressure, FromRead};
 
+use super::repair_watch::RepairWatch;
 use crate::clock::Moment;
 use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 use crate::ids::{BrokerId, StepNumber};
@@ -19,14 +20,20 @@ pub(super) struct StepRecorder {
     sink: EventSink,
     /// Makes the probes poll faster from the request of each step that may change something.
     nudge: Option<StepNudge>,
+    repairs: Option<RepairWatch>,
     open: Mutex<BTreeSet<StepNumber>>,
 }
 
 impl StepRecorder {
-    pub(super) fn new(sink: EventSink, nudge: Option<StepNudge>) -> Self {
+    pub(super) fn new(
+        sink: EventSink,
+        nudge: Option<StepNudge>,
+        repairs: Option<RepairWatch>,
+    ) -> Self {
         Self {
             sink,
             nudge,
+            repairs,
             open: Mutex::default(),
         }
     }
@@ -53,6 +60,9 @@ impl StepRecorder {
 
 impl StepObserver for StepRecorder {
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
+        if let Some(repairs) = &self.repairs {
+            repairs.requested(step);
+        }
         let operation = &step.operation;
         let effect = operation.effect();
         if effect != Effect::Wait
@@ -132,6 +142,9 @@ impl StepObserver for StepRecorder {
     }
 
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
+        if let Some(repairs) = &self.repairs {
+            repairs.finished(step, &outcome);
+        }
         let detail = Masked::new(outcome.reason()).into();
         let outcome = match outcome {
             Outcome::Done => StepOutcome::Done,
@@ -191,7 +204,7 @@ mod tests {
     #[test]
     fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
         let (sink, mut source) = channel::channel(Moment(1_000_000), 0, 16);
-        let events = StepRecorder::new(sink, None);
+        let events = StepRecorder::new(sink, None, None);
         let node = ResolvedNode {
             id: BrokerId(2),
             was_controller: Some(true),

@@ -62,8 +62,9 @@ use kafka_protocol::messages::{
     FindCoordinatorResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     InitProducerIdRequest, InitProducerIdResponse, ListGroupsRequest, ListGroupsResponse,
     ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsRequest,
-    ListPartitionReassignmentsResponse, MetadataRequest, MetadataResponse, OffsetCommitRequest,
-    OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest, ProduceResponse,
+    ListPartitionReassignmentsResponse, ListTransactionsRequest, ListTransactionsResponse,
+    MetadataRequest, MetadataResponse, OffsetCommitRequest, OffsetCommitResponse,
+    OffsetFetchRequest, OffsetFetchResponse, ProduceRequest, ProduceResponse,
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
     TopicName, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
@@ -329,6 +330,11 @@ pub(crate) fn all() -> Vec<Sample> {
         sample::<ListGroupsRequest>(
             5,
             &ListGroupsResponse::default().with_groups(vec![Default::default(); 2]),
+        ),
+        sample::<ListTransactionsRequest>(
+            2,
+            &ListTransactionsResponse::default()
+                .with_transaction_states(vec![Default::default(); 2]),
         ),
         sample::<DeleteGroupsRequest>(
             2,

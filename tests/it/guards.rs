@@ -9,6 +9,7 @@ mod load;
 mod logs;
 #[path = "../support/guards/mod.rs"]
 mod matrix;
+mod restoring;
 mod rules;
 mod secrets;
 

@@ -1,6 +1,6 @@
 //! `chaos clean --bootstrap`: restores an existing cluster after runs that were killed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures_util::future::join_all;
@@ -10,10 +10,12 @@ use super::journal::Journal;
 use super::lease::{Lease, PING_TIMEOUT, Signals};
 use super::ownership::{has_checksum, run_of};
 use super::repair::repair_nodes;
-use super::restore::{Leftovers, Remains, Restorer};
+use super::restore::{Leftovers, Remains, Restorer, remove_containers};
 use super::survey::ClusterEndpoint;
+use super::transactions::cannot_list;
 use crate::cluster::ClusterError;
 use crate::cluster::owner::Liveness;
+use crate::digits::counted;
 use crate::ids::HostPort;
 use crate::kafka::admin::{ClusterView, rejects_placement};
 use crate::ordering::Tree;
@@ -158,14 +160,14 @@ pub(crate) async fn clean(
     {
         outcome = outcome.and(undo_faults(endpoint, journal, scope, report).await);
     }
-    let (mut runs, unlisted) = Restorer::new(endpoint).leftovers().await?;
-    runs.retain(|run, _| scope.selects(run) && !doubted.contains(run));
-    for journal in &journals {
-        runs.entry(journal.run.clone()).or_default();
+    for journal in journals
+        .iter_mut()
+        .filter(|journal| scope.skips(journal.liveness()).is_none())
+    {
+        outcome = outcome.and(end_clients(journal, scope, report).await);
     }
-    for problem in unlisted {
-        report(problem);
-    }
+    let is_selected = |run: &String| scope.selects(run) && !doubted.contains(run);
+    let runs = leftovers(endpoint, &journals, is_selected, report).await?;
     if runs.is_empty() && doubted.is_empty() {
         report("nothing to clean".to_owned());
     }
@@ -200,6 +202,74 @@ pub(crate) async fn clean(
                 .filter(|journal| scope.skips(journal.liveness()).is_none()),
         )
     })
+}
+
+/// Ends what could still write, join a group or begin a transaction.
+async fn end_clients(
+    journal: &mut Journal,
+    scope: CleanScope<'_>,
+    report: Report<'_>,
+) -> Result<(), ClusterError> {
+    let run = journal.run.clone();
+    let stop_time = journal.writers_stop_time;
+    if !stop_time.is_zero() {
+        let verb = scope.verb("waiting", "would wait");
+        let seconds = stop_time.as_secs();
+        report(format!(
+            "{run}: {verb} {seconds} s for its workers and other writers to exit"
+        ));
+        if !scope.dry_run {
+            tokio::time::sleep(stop_time).await;
+        }
+    }
+    if journal.has_containers {
+        let verb = scope.verb("removing", "would remove");
+        report(format!("{run}: {verb} its containers"));
+    }
+    if scope.dry_run {
+        Ok(())
+    } else {
+        remove_containers(None, journal).await
+    }
+}
+
+/// The runs that have a journal or leftovers on the cluster. Reports what cannot be listed.
+async fn leftovers(
+    endpoint: &ClusterEndpoint,
+    journals: &[Journal],
+    is_selected: impl Fn(&String) -> bool,
+    report: Report<'_>,
+) -> Result<BTreeMap<String, Leftovers>, ClusterError> {
+    let restorer = Restorer::new(endpoint);
+    let (mut runs, unlisted) = restorer.leftovers().await?;
+    for problem in unlisted {
+        report(problem);
+    }
+    let mut open = restorer.open_transactions().await?;
+    let mut recording_runs = BTreeSet::new();
+    for journal in journals {
+        runs.entry(journal.run.clone()).or_default();
+        if let Some(ids) = &journal.transactional_ids {
+            open.ids.extend(ids.iter().cloned());
+            recording_runs.insert(&journal.run);
+        }
+    }
+    for id in &open.ids {
+        if let Some(run) = run_of(id) {
+            let leftovers = runs.entry(run.to_owned()).or_default();
+            leftovers.transactions.push(id.clone());
+        }
+    }
+    runs.retain(|run, _| is_selected(run));
+    let needs_listing = runs.keys().any(|run| !recording_runs.contains(run));
+    for (broker, error) in open.errors {
+        if needs_listing || !cannot_list(&error) {
+            report(format!(
+                "the transactions of broker {broker} are unknown: {error}"
+            ));
+        }
+    }
+    Ok(runs)
 }
 
 /// The runs that hold a lease and answer a ping, among those that would be cleaned although their
@@ -353,7 +423,12 @@ async fn with_all_brokers(
     }))
 }
 
-fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
+fn report_names(leftovers: &Leftovers, report: Report<'_>) {
+    let Leftovers {
+        topics,
+        groups,
+        transactions,
+    } = leftovers;
     for lease in Lease::all_among(topics) {
         report(format!("  lease of {lease}"));
     }
@@ -363,9 +438,12 @@ fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
     for (group, _) in groups {
         report(format!("  group {}", group.escape_debug()));
     }
+    for id in transactions {
+        report(format!("  transaction {}", id.escape_debug()));
+    }
 }
 
-/// Restores a run's properties, and deletes its topics and groups.
+/// Restores a run's properties, aborts its transactions, and deletes its topics and groups.
 async fn remove(
     endpoint: &ClusterEndpoint,
     (run, journal): (&str, Option<&mut Journal>),
@@ -395,8 +473,16 @@ async fn remove(
         .filter(|topic| !Lease::includes(topic))
         .count();
     let groups = leftovers.groups.len();
+    let aborts = match leftovers.transactions.len() {
+        0 => String::new(),
+        count => format!(
+            "{} {}, and ",
+            scope.verb("aborting", "would abort"),
+            counted(count, "transaction")
+        ),
+    };
     report(format!(
-        "{run}: {} {topics} topics and {groups} groups",
+        "{run}: {aborts}{} {topics} topics and {groups} groups",
         scope.verb("deleting", "would delete")
     ));
     report_names(leftovers, report);
@@ -413,12 +499,12 @@ async fn remove(
         return Ok(());
     }
     let report_wait = |wait| report(format!("{run}: waiting {wait}"));
+    let restorer = Restorer::new(endpoint);
     let remains = match journal {
-        Some(journal) => Restorer::new(endpoint).finish(journal, report_wait).await?,
+        Some(journal) => restorer.finish(journal, report_wait).await?,
         None => {
-            Restorer::new(endpoint)
-                .delete(run, None, report_wait)
-                .await?
+            let aborted = restorer.abort_transactions(run, None).await;
+            aborted.and(restorer.delete(run, None, report_wait).await)?
         }
     };
     if remains == Remains::Topics {
@@ -448,7 +534,7 @@ async fn undo_faults(
     if scope.dry_run {
         Ok(())
     } else {
-        repair_nodes(endpoint, journal).await
+        repair_nodes(endpoint, journal, BTreeMap::new()).await
     }
 }
 

@@ -2,6 +2,7 @@
 //! user's commands.
 
 use std::collections::{BTreeMap, HashMap};
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
@@ -19,6 +20,9 @@ use crate::subprocess::{self, Capture, Finished};
 
 /// Timeout of a command, in addition to the grace period of a stop.
 pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+/// EX_NOPERM of `sysexits.h`, and a shell's exit codes for a program that it may not run or cannot
+/// find.
+const DENIAL_CODES: [i32; 3] = [77, 126, 127];
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The variables from which the Apache, Confluent and Bitnami images read their node ID.
 const ID_VARIABLES: [&str; 4] = [
@@ -247,15 +251,9 @@ impl ControlledNode<'_> {
             }
             (NodeControl::Pod(name), Some(pods)) => pods.shell(name, script).await?,
             (NodeControl::Commands { shell, secrets, .. }, _) if !shell.is_empty() => {
-                let failed = |why| {
-                    ClusterError::unusable(format!(
-                        "the `shell` command of node {} {why}",
-                        self.node
-                    ))
-                };
                 run(shell, script, self.directory, COMMAND_TIMEOUT, secrets)
                     .await
-                    .map_err(failed)?
+                    .map_err(|failure| failure.into_error("shell", self.node))?
             }
             _ => return Ok(None),
         }))
@@ -300,25 +298,40 @@ impl ControlledNode<'_> {
         run(words, "", self.directory, grace + COMMAND_TIMEOUT, secrets)
             .await
             .map(drop)
-            .map_err(|why| {
-                ClusterError::unusable(format!(
-                    "the `{}` command of node {} {why}",
-                    action.name(),
-                    self.node
-                ))
-            })
+            .map_err(|failure| failure.into_error(action.name(), self.node))
     }
 }
 
-/// Runs a command and returns its output. The error is worded to follow "the command".
+#[derive(Debug)]
+struct CommandFailure {
+    /// Worded to follow "the command".
+    why: String,
+    is_denied: bool,
+}
+
+impl CommandFailure {
+    fn into_error(self, name: &str, node: BrokerId) -> ClusterError {
+        let reason = format!("the `{name}` command of node {node} {}", self.why);
+        if self.is_denied {
+            ClusterError::Denied(reason)
+        } else {
+            ClusterError::unusable(reason)
+        }
+    }
+}
+
+/// Runs a command and returns its output.
 async fn run(
     words: &[String],
     input: &str,
     directory: &Path,
     within: Duration,
     secrets: &[String],
-) -> Result<String, String> {
-    let (program, arguments) = words.split_first().ok_or("is missing")?;
+) -> Result<String, CommandFailure> {
+    let (program, arguments) = words.split_first().ok_or_else(|| CommandFailure {
+        why: "is missing".to_owned(),
+        is_denied: true,
+    })?;
     let mut command = Command::new(program);
     // Its own process group keeps the terminal's Ctrl-C from interrupting it half-way.
     command
@@ -326,15 +339,24 @@ async fn run(
         .current_dir(directory)
         .process_group(0);
     let finished = subprocess::run(command, input, Capture::StdoutAndStderr, within).await;
-    let Finished { status, output } =
-        finished.map_err(|error| format!("cannot be started: {error}"))?;
+    let Finished { status, output } = finished.map_err(|error| CommandFailure {
+        why: format!("cannot be started: {error}"),
+        is_denied: matches!(
+            error.kind(),
+            ErrorKind::PermissionDenied | ErrorKind::NotFound
+        ),
+    })?;
     let problem = match status {
         Some(status) if status.success() => return Ok(output),
         Some(status) => format!("failed ({status})"),
         None => format!("did not exit within {} s", within.as_secs()),
     };
     let last = secret::mask_node_output(&output, words, secrets).last_line(300);
-    Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {line}")))
+    let code = status.and_then(|status| status.code());
+    Err(CommandFailure {
+        why: last.map_or_else(|| problem.clone(), |line| format!("{problem}: {line}")),
+        is_denied: code.is_some_and(|code| DENIAL_CODES.contains(&code)),
+    })
 }
 
 #[cfg(test)]
@@ -391,7 +413,7 @@ mod tests {
         )
         .await
         .unwrap_err();
-        assert_eq!(error, "failed (exit status: 3): denied for ********");
+        assert_eq!(error.why, "failed (exit status: 3): denied for ********");
         assert!(
             run(
                 &["./no-such-program".to_owned()],
@@ -402,6 +424,7 @@ mod tests {
             )
             .await
             .unwrap_err()
+            .why
             .contains("cannot be started")
         );
     }

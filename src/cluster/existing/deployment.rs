@@ -1,40 +1,40 @@
 //! An existing cluster during a run. Every node fault passes the guard, and goes through the
 //! journal.
 
+mod actions;
 mod polling;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
+use self::actions::ActionContext;
+pub(crate) use self::actions::GroupJournal;
 use super::contact::Contact;
 use super::guard::SafetyCheck;
-use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
+use super::journal::{ConfigRestore, FaultStage, Journal};
 use super::lease::{Claimant, answer_pings};
 use super::mapping::Mapping;
 use super::marker::Marker;
 use super::repair::{REPEAT_INTERVAL, check_rejoined, repair_nodes};
-use super::restore::{Remains, Restorer};
+use super::restore::{Remains, Restorer, remove_containers};
 use super::survey::{ClusterEndpoint, Survey};
 use super::tolerance::Candidate;
 use super::{Admission, ClusterNeeds, RETRY_TIMEOUT, prefix_of};
-use crate::clock::Moment;
 use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
     Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage,
-    Progress, ProgressFn, RunId, SavedLogs, UpOptions, remove,
+    Progress, ProgressFn, RunId, SavedLogs, UpOptions,
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
 use crate::model::{ClusterConfig, NodeAction, NodeControl};
-use crate::ordering::CollectTree;
 
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
 #[derive(derive_more::Debug)]
@@ -51,127 +51,9 @@ pub(super) struct ExistingCluster {
     proxy: Option<LinkProxy>,
     /// Held while the guard decides, so that simultaneous faults see each other.
     deciding: tokio::sync::Mutex<()>,
-    /// Held during an action on the node, so that a repair waits for the fault to complete.
-    node_locks: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
     shared: Arc<ActionContext>,
     #[debug(skip)]
     progress: Arc<ProgressFn>,
-}
-
-/// State that an action still needs after the step that requested it was cancelled.
-#[derive(Debug)]
-struct ActionContext {
-    mapping: Mapping,
-    has_topics: bool,
-    state: Mutex<FaultState>,
-}
-
-#[derive(Debug)]
-struct FaultState {
-    journal: Journal,
-    /// Nodes whose fault has passed the guard but is not in the journal yet.
-    admitted: BTreeSet<BrokerId>,
-    repaired_at: BTreeMap<BrokerId, Moment>,
-}
-
-impl FaultState {
-    /// The nodes that have a fault of the run, are about to, or are not back yet.
-    fn down(&self) -> BTreeSet<BrokerId> {
-        self.journal
-            .faults
-            .iter()
-            .map(|fault| fault.node)
-            .chain(self.admitted.iter().copied())
-            .collect_tree()
-    }
-}
-
-/// Records the groups whose configuration must be removed at the end of the run.
-#[derive(Debug)]
-pub struct GroupJournal(Arc<ActionContext>);
-
-impl GroupJournal {
-    const GROUPS_MAX: usize = 1_000;
-
-    /// Returns whether the group is in the journal.
-    pub(crate) fn add(&self, group: &str) -> bool {
-        let journal = &mut self.0.state().journal;
-        let has_room = journal.configured_groups.len() < Self::GROUPS_MAX
-            || journal.configured_groups.contains(group);
-        has_room
-            && journal
-                .update(|journal| _ = journal.configured_groups.insert(group.to_owned()))
-                .is_ok()
-    }
-}
-
-impl ActionContext {
-    fn state(&self) -> MutexGuard<'_, FaultState> {
-        self.state.lock()
-    }
-
-    async fn perform(
-        &self,
-        node: BrokerId,
-        is_broker: bool,
-        action: NodeAction,
-        grace: Duration,
-    ) -> Result<(), ClusterError> {
-        let controlled = self
-            .mapping
-            .controlled(node)
-            .ok_or(ClusterError::NoSuchNode(node))?;
-        let set_stage = |is_selected: &dyn Fn(&NodeFault) -> bool, stage| {
-            let faults = |journal: &mut Journal| {
-                for fault in journal.faults.iter_mut().filter(|fault| is_selected(fault)) {
-                    fault.stage = stage;
-                }
-            };
-            self.state().journal.note(faults);
-        };
-        if action.repair().is_none() {
-            controlled.perform(action, grace).await?;
-            set_stage(
-                &|fault| fault.node == node && fault.action.repair() == Some(action),
-                FaultStage::Repairing,
-            );
-            return Ok(());
-        }
-        let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == FaultStage::Begun;
-        {
-            let mut state = self.state();
-            if !state.admitted.remove(&node) {
-                return Err(ClusterError::unusable(format!(
-                    "the {} of node {node} has not passed the guard",
-                    action.name()
-                )));
-            }
-            let written = state.journal.update(|journal| {
-                journal.faults.push(NodeFault {
-                    node,
-                    action,
-                    grace,
-                    control: controlled.control.clone(),
-                    stage: FaultStage::Begun,
-                });
-                if is_broker {
-                    journal.disturbed.insert(node);
-                }
-                journal.has_topics = self.has_topics;
-            });
-            written.inspect_err(|_| state.journal.forget(node, is_begun))?;
-        }
-        let outcome = controlled.perform(action, grace).await;
-        set_stage(
-            &is_begun,
-            if outcome.is_ok() {
-                FaultStage::Done
-            } else {
-                FaultStage::Failed
-            },
-        );
-        outcome
-    }
 }
 
 impl ExistingCluster {
@@ -184,21 +66,13 @@ impl ExistingCluster {
         (journal, admission): (Journal, Admission),
         progress: Arc<ProgressFn>,
     ) -> Self {
-        let node_locks = mapping
-            .controls
-            .keys()
-            .map(|node| (*node, Arc::default()))
-            .collect_tree();
-        let state = Mutex::new(FaultState {
-            journal,
-            admitted: BTreeSet::new(),
-            repaired_at: BTreeMap::new(),
-        });
-        let shared = Arc::new(ActionContext {
+        let clock = endpoint.clock.clone();
+        let shared = Arc::new(ActionContext::new(
             mapping,
-            has_topics: needs.keeps_topics,
-            state,
-        });
+            needs.keeps_topics,
+            journal,
+            clock,
+        ));
         let contact = Contact::new(&endpoint, &survey);
         Self {
             endpoint,
@@ -212,7 +86,6 @@ impl ExistingCluster {
             answering: Mutex::default(),
             proxy,
             deciding: tokio::sync::Mutex::default(),
-            node_locks,
             shared,
         }
     }
@@ -221,38 +94,8 @@ impl ExistingCluster {
         self.survey.brokers.iter().any(|broker| broker.id == node)
     }
 
-    /// The action completes even if the caller is cancelled: a stop that outlived its repair would
-    /// leave the node down.
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
-        Box::pin(async move {
-            let lock = Arc::clone(
-                self.node_locks
-                    .get(&node)
-                    .ok_or(ClusterError::NoSuchNode(node))?,
-            )
-            .lock_owned()
-            .await;
-            let shared = Arc::clone(&self.shared);
-            let is_broker = self.is_broker(node);
-            if action.repair().is_none() {
-                shared
-                    .state()
-                    .repaired_at
-                    .insert(node, self.endpoint.clock.now());
-            }
-            let task = tokio::spawn(async move {
-                shared
-                    .perform(node, is_broker, action, grace)
-                    .inspect(|_| drop(lock))
-                    .await
-            });
-            task.await.map_err(|error| {
-                ClusterError::unusable(format!(
-                    "the {} of node {node} ended early: {error}",
-                    action.name()
-                ))
-            })?
-        })
+        Box::pin(Arc::clone(&self.shared).act(node, self.is_broker(node), action, grace))
     }
 
     async fn admit(&self, node: BrokerId, action: NodeAction) -> Result<(), ClusterError> {
@@ -293,20 +136,15 @@ impl ExistingCluster {
     }
 
     async fn restore(&self) -> Result<(), ClusterError> {
-        for lock in self.node_locks.values() {
-            drop(lock.lock().await);
-        }
+        let failed_repairs = self.shared.settle().await;
         let mut journal = self.shared.state().journal.clone();
         let endpoint = || ClusterEndpoint {
             bootstrap: self.contact.servers(),
             ..self.endpoint.clone()
         };
-        let repaired = repair_nodes(&endpoint(), &mut journal).await;
-        // The run's client containers carry its label; the nodes' containers do not.
-        let removed = match &self.shared.mapping.clients.daemon {
-            Some(daemon) => remove::run(daemon, self.run.as_str()).await.map(drop),
-            None => Ok(()),
-        };
+        let repaired = repair_nodes(&endpoint(), &mut journal, failed_repairs).await;
+        let daemon = self.shared.mapping.clients.daemon.as_ref();
+        let removed = remove_containers(daemon, &mut journal).await;
         let restored = match self.contact.until_reached().await {
             Ok(()) => {
                 Restorer::new(&endpoint())
@@ -585,6 +423,10 @@ impl Deployment for ExistingCluster {
 
     fn admit_fault(&self, node: BrokerId, action: NodeAction) -> Operation<'_, ()> {
         Box::pin(self.admit(node, action))
+    }
+
+    fn has_unrepaired_node(&self) -> bool {
+        !self.shared.state().journal.faults.is_empty()
     }
 
     fn repeat_repair(&self, node: BrokerId) -> Operation<'_, bool> {

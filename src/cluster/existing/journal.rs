@@ -43,6 +43,15 @@ pub(super) struct Journal {
     /// that.
     #[serde(default)]
     pub(super) configured_groups: BTreeSet<String>,
+    /// The IDs whose transactions may be open. `None`: the brokers list them.
+    #[serde(default)]
+    pub(super) transactional_ids: Option<BTreeSet<String>>,
+    /// Clients or applications of the run may be running in containers.
+    #[serde(default)]
+    pub(super) has_containers: bool,
+    /// How long its workers and other writers can outlive the run's process.
+    #[serde(default)]
+    pub(super) writers_stop_time: Duration,
     /// The properties of the lease's topic. The topic that releases it needs the same, and the user
     /// may be unable to read them.
     #[serde(default)]
@@ -209,6 +218,12 @@ impl Journal {
         !self.faults.is_empty() || !self.configs.is_empty()
     }
 
+    pub(super) fn may_have_transactions(&self) -> bool {
+        self.transactional_ids
+            .as_ref()
+            .is_none_or(|ids| !ids.is_empty())
+    }
+
     /// Removes the node's faults that match `is_over`.
     pub(super) fn forget(&mut self, node: BrokerId, is_over: impl Fn(&NodeFault) -> bool) {
         self.faults
@@ -289,8 +304,22 @@ impl Journal {
                 group.escape_debug()
             )
         });
+        let containers = self.has_containers.then(|| {
+            format!(
+                "remove the run's containers: chaos clean --run {}",
+                self.run
+            )
+        });
+        let transactions = self.may_have_transactions().then(|| {
+            format!(
+                "abort the open transactions whose IDs begin with {}, or let them time out",
+                prefix_of(&self.run)
+            )
+        });
         let lines = String::from_iter(
             nodes
+                .chain(containers)
+                .chain(transactions)
                 .chain(properties)
                 .chain(groups)
                 .chain(names)
@@ -303,7 +332,7 @@ impl Journal {
         }
     }
 
-    fn save(&self) -> Result<(), ClusterError> {
+    pub(super) fn save(&self) -> Result<(), ClusterError> {
         let write = || {
             files::replace(
                 &self.path,

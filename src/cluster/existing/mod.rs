@@ -5,8 +5,8 @@
 //!                                                                                              after a kill: clean -> repair -> restore
 //! ```
 //!
-//! It changes only the topics and groups that have the run's prefix, and the nodes that the plan
-//! maps. It never removes a node's container.
+//! It changes only the topics, groups and transactions that have the run's prefix, and the nodes
+//! that the plan maps. It never removes a node's container.
 
 mod acls;
 mod clean;
@@ -27,6 +27,7 @@ mod restore;
 mod survey;
 mod thread_pools;
 mod tolerance;
+mod transactions;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -51,6 +52,7 @@ use self::marker::Marker;
 pub(crate) use self::ownership::{prefix_of, with_checksum};
 pub(crate) use self::survey::{ClusterEndpoint, Survey};
 use self::tolerance::Candidate;
+use self::transactions::{OpenTransactions, cannot_list};
 pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
@@ -85,6 +87,8 @@ pub(crate) struct ClusterNeeds {
     pub(crate) groups: Vec<String>,
     /// One for each of its transactional producer groups and consumer groups.
     pub(crate) transactional_ids: Vec<String>,
+    /// The transactional ID of each of its producers.
+    pub(crate) producer_transactional_ids: BTreeSet<String>,
     /// The `existing-topics` that its own consumers read, and those that its own producers write
     /// to.
     pub(crate) read_topics: BTreeSet<TopicName>,
@@ -95,6 +99,8 @@ pub(crate) struct ClusterNeeds {
     /// Whether its command makes no other run.
     pub(crate) is_only_run: bool,
     pub(crate) has_client_containers: bool,
+    /// How long its workers and other writers can outlive this process.
+    pub(crate) writers_stop_time: Duration,
     pub(crate) uses: Vec<ApiUse>,
     pub(crate) steps: Vec<StepAccess>,
 }
@@ -440,6 +446,18 @@ impl ExistingRuntime<'_> {
         }
     }
 
+    /// The IDs that the journal begins with. `None`: it needs none, because the brokers list them.
+    async fn transactional_ids(&self, survey: &Survey) -> Option<BTreeSet<String>> {
+        if self.needs.transactional_ids.is_empty() && !self.needs.has_programs {
+            return Some(BTreeSet::new());
+        }
+        let open = OpenTransactions::list(&self.endpoint.admin(Vec::new()), &survey.brokers).await;
+        open.errors
+            .iter()
+            .any(|(_, error)| cannot_list(error))
+            .then(|| self.needs.producer_transactional_ids.clone())
+    }
+
     /// Checks the cluster and opens the journal. Changes nothing in the cluster.
     async fn connect(
         &self,
@@ -505,6 +523,7 @@ impl ExistingRuntime<'_> {
             .transpose();
         let proxy = proxy.map_err(|source| ClusterError::LinkProxy { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
+        let transactional_ids = self.transactional_ids(&survey).await;
         let mut journal = Journal::begin(
             journals,
             run,
@@ -512,9 +531,15 @@ impl ExistingRuntime<'_> {
             &addresses,
             needs.has_groups(),
         )?;
-        if let Some(claim) = &admission.claim {
-            journal.note(|journal| journal.lease_config = Some(claim.topic.config.clone()));
-        }
+        journal.note(|journal| {
+            journal.lease_config = admission
+                .claim
+                .as_ref()
+                .map(|claim| claim.topic.config.clone());
+            journal.transactional_ids = transactional_ids;
+            journal.has_containers = needs.has_client_containers;
+            journal.writers_stop_time = needs.writers_stop_time;
+        });
         Ok(ExistingCluster::new(
             ((*endpoint).clone(), survey),
             needs.clone(),

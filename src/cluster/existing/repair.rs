@@ -1,11 +1,11 @@
 //! Repairs node faults. A fault leaves the journal only when its node is back. The repair is
 //! repeated until then, because in ZooKeeper mode a broker exits during startup while its previous
-//! session exists.
+//! session exists. A repair that fails is retried, unless it was denied.
 //!
 //! This module never takes a node down. If a fault was still in progress when its run was killed,
 //! it waits for the fault to complete.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -23,6 +23,7 @@ use crate::ordering::Tree;
 pub(super) const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The container engine and Kubernetes end a process within this time after its grace period.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -79,17 +80,63 @@ pub(super) async fn check_rejoined(
     }
 }
 
+/// A node whose repair has failed, and has not succeeded since.
+#[derive(Clone, Debug)]
+pub(super) struct FailedRepair {
+    /// The start of the first attempt that failed.
+    since: Moment,
+    reason: String,
+    pub(super) is_denied: bool,
+    /// `None`: it was denied, or its time is over.
+    pub(super) retry_at: Option<Moment>,
+}
+
+impl FailedRepair {
+    /// `began` and `now` are the start and the end of the attempt that has just failed.
+    pub(super) fn new(
+        earlier: Option<&Self>,
+        error: &ClusterError,
+        control: &NodeControl,
+        (began, now): (Moment, Moment),
+    ) -> Self {
+        let since = earlier.map_or(began, |earlier| earlier.since);
+        // A command may log in somewhere, where frequent failures could lock its user out.
+        let backoff = match control {
+            NodeControl::Commands { .. } => now.since(since).clamp(RETRY_BACKOFF, REPEAT_INTERVAL),
+            NodeControl::Container(_) | NodeControl::Pod(_) => RETRY_BACKOFF,
+        };
+        let is_denied = error.is_denial();
+        let retry_at = now + backoff;
+        Self {
+            since,
+            reason: error.to_string(),
+            is_denied,
+            retry_at: (!is_denied && retry_at <= since + RESTORE_TIMEOUT).then_some(retry_at),
+        }
+    }
+
+    pub(super) fn error(&self) -> ClusterError {
+        if self.is_denied {
+            ClusterError::Denied(self.reason.clone())
+        } else {
+            ClusterError::unusable(self.reason.clone())
+        }
+    }
+}
+
 /// One node's faults, the latest first.
 struct NodeRepair {
     node: BrokerId,
     faults: Vec<NodeFault>,
     /// Until this time, a node that is up may still be about to go down.
     settled_at: Moment,
-    repeat_at: Moment,
+    /// `None`: no further attempt is made.
+    repeat_at: Option<Moment>,
+    failed: Option<FailedRepair>,
 }
 
 impl NodeRepair {
-    fn of(journal: &Journal, node: BrokerId, now: Moment) -> Self {
+    fn of(journal: &Journal, node: BrokerId, failed: Option<FailedRepair>, now: Moment) -> Self {
         let faults: Vec<NodeFault> = journal
             .faults
             .iter()
@@ -115,7 +162,8 @@ impl NodeRepair {
             node,
             faults,
             settled_at: now + in_progress.saturating_sub(journal.age),
-            repeat_at: now,
+            repeat_at: Some(now).filter(|_| failed.as_ref().is_none_or(|failed| !failed.is_denied)),
+            failed,
         }
     }
 
@@ -163,33 +211,43 @@ impl NodeRepair {
             return Ok(false);
         }
         self.settled_at = now;
-        let mut performed = Ok(());
-        if now >= self.repeat_at {
-            performed = self.perform(journal).await;
-            self.repeat_at = endpoint.clock.now() + REPEAT_INTERVAL;
+        if self.repeat_at.is_some_and(|at| now >= at) {
+            let performed = self.perform(journal).await;
+            let ended = endpoint.clock.now();
+            let control = &self.faults[0].control;
+            self.failed = performed.err().map(|error| {
+                FailedRepair::new(self.failed.as_ref(), &error, control, (now, ended))
+            });
+            self.repeat_at = match &self.failed {
+                Some(failed) => failed.retry_at,
+                None => Some(ended + REPEAT_INTERVAL),
+            };
         }
-        match (check().await, performed) {
-            (Ok(()), _) => Ok(true),
-            (Err(_), Err(error)) => Err(error),
-            (Err(why), Ok(())) if now >= deadline => Err(ClusterError::unusable(format!(
+        let Err(why) = check().await else {
+            return Ok(true);
+        };
+        match &self.failed {
+            Some(failed) if self.repeat_at.is_none() || now >= deadline => Err(failed.error()),
+            None if now >= deadline => Err(ClusterError::unusable(format!(
                 "node {node} is not back: {why}"
             ))),
-            (Err(_), Ok(())) => Ok(false),
+            _ => Ok(false),
         }
     }
 }
 
 /// Undoes all node faults of the journal, even if one fails. `endpoint` should have every broker as
-/// a bootstrap server.
+/// a bootstrap server. `failed` has the repairs that this process has tried in vain.
 pub(super) async fn repair_nodes(
     endpoint: &ClusterEndpoint,
     journal: &mut Journal,
+    mut failed: BTreeMap<BrokerId, FailedRepair>,
 ) -> Result<(), ClusterError> {
     let now = endpoint.clock.now();
     let nodes = BTreeSet::of(journal.faults.iter().map(|fault| fault.node));
     let mut pending: Vec<NodeRepair> = nodes
         .into_iter()
-        .map(|node| NodeRepair::of(journal, node, now))
+        .map(|node| NodeRepair::of(journal, node, failed.remove(&node), now))
         .collect();
     let deadline = pending
         .iter()
@@ -216,4 +274,52 @@ pub(super) async fn repair_nodes(
         }
     }
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The times in ms of all attempts, each of which fails at once.
+    fn attempts(error: &ClusterError, control: &NodeControl) -> Vec<u64> {
+        let mut times = Vec::new();
+        let mut failed = None;
+        let mut next = Some(Moment(0));
+        while let Some(now) = next {
+            times.push(now.0 / 1_000);
+            let latest = FailedRepair::new(failed.as_ref(), error, control, (now, now));
+            next = latest.retry_at;
+            failed = Some(latest);
+        }
+        times
+    }
+
+    #[test]
+    fn a_failed_repair_is_retried_for_two_minutes_unless_it_is_denied() {
+        let engine = |status_code| ClusterError::Engine {
+            doing: String::new(),
+            source: Box::new(bollard::errors::Error::DockerResponseServerError {
+                status_code,
+                message: String::new(),
+            }),
+        };
+        let container = NodeControl::Container("c9".to_owned());
+        assert_eq!(
+            attempts(&engine(500), &container),
+            Vec::from_iter((0..=120_000).step_by(500))
+        );
+        assert_eq!(attempts(&engine(403), &container), [0]);
+
+        let commands = NodeControl::Commands {
+            commands: BTreeMap::new(),
+            shell: Vec::new(),
+            secrets: Vec::new(),
+        };
+        let mut expected = vec![0, 500, 1_000, 2_000, 4_000, 8_000];
+        expected.extend((16_000..120_000).step_by(10_000));
+        assert_eq!(
+            attempts(&ClusterError::unusable(String::new()), &commands),
+            expected
+        );
+    }
 }

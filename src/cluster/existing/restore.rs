@@ -1,5 +1,5 @@
-//! Restores the broker properties of a run, and deletes its topics and groups. The end of a run and
-//! `chaos clean` both use it.
+//! Removes the containers of a run, restores its broker properties, aborts its transactions, and
+//! deletes its groups and topics. The end of a run and `chaos clean` both use it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,8 +9,10 @@ use super::lease::{Lease, Signals, refuses_deletion};
 use super::ownership::{PREFIX_START, prefix_of, run_of};
 use super::repair::{RESTORE_TIMEOUT, check_rejoined};
 use super::survey::ClusterEndpoint;
+use super::transactions::{self, OpenTransactions};
 use crate::clock::Moment;
-use crate::cluster::ClusterError;
+use crate::cluster::daemon::Daemon;
+use crate::cluster::{ClusterError, remove};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{
     Admin, AdminError, ClusterView, ConfigChange, ErrorCode, RpcError, THROTTLE_MAX,
@@ -28,6 +30,8 @@ pub(super) struct Leftovers {
     pub(super) topics: Vec<TopicName>,
     /// Each with its coordinator.
     pub(super) groups: Vec<(String, HostPort)>,
+    /// The IDs of the open transactions.
+    pub(super) transactions: Vec<String>,
 }
 
 /// What is still on the cluster after a run's topics and groups were deleted as far as possible.
@@ -40,16 +44,68 @@ pub(super) enum Remains {
     Topics,
 }
 
-/// The reason, and whether another attempt can succeed.
-struct Failure(String, bool);
+pub(super) struct Failure {
+    reason: String,
+    /// No other attempt can succeed.
+    is_final: bool,
+}
+
+impl Failure {
+    pub(super) fn passing(reason: String) -> Self {
+        Self {
+            reason,
+            is_final: false,
+        }
+    }
+}
+
+/// The outcome of an attempt with independent parts.
+#[derive(Default)]
+pub(super) struct Failures(Option<Failure>);
+
+impl Failures {
+    /// A final failure counts last, so that it does not end the retries of the other parts.
+    pub(super) fn add(&mut self, outcome: Result<(), Failure>) {
+        if let Err(failure) = outcome
+            && self.0.as_ref().is_none_or(|earlier| earlier.is_final)
+        {
+            self.0 = Some(failure);
+        }
+    }
+
+    pub(super) fn into_result(self) -> Result<(), Failure> {
+        self.0.map_or(Ok(()), Err)
+    }
+}
 
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
         // THROTTLING_QUOTA_EXCEEDED comes only after the admin client's longest wait.
         let is_final =
             error.is_authorization() || error.code() == Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED);
-        Self(error.to_string(), !is_final)
+        Self {
+            reason: error.to_string(),
+            is_final,
+        }
     }
+}
+
+/// Removes the containers of the run's clients and applications. Those of the nodes do not have its
+/// label.
+pub(super) async fn remove_containers(
+    daemon: Option<&Daemon>,
+    journal: &mut Journal,
+) -> Result<(), ClusterError> {
+    if !journal.has_containers {
+        return Ok(());
+    }
+    let daemon = match daemon {
+        Some(daemon) => daemon.clone(),
+        None => Daemon::connect().await?,
+    };
+    remove::with_projects(&daemon, &journal.run).await?;
+    journal.note(|journal| journal.has_containers = false);
+    Ok(())
 }
 
 /// Requests to a cluster that may be recovering.
@@ -82,14 +138,15 @@ impl<'a> Restorer<'a> {
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(Failure(_, true))
-                    if self.endpoint.clock.now()
-                        < deadline + self.admin.throttled().min(THROTTLE_MAX) =>
+                Err(failure)
+                    if !failure.is_final
+                        && self.endpoint.clock.now()
+                            < deadline + self.admin.throttled().min(THROTTLE_MAX) =>
                 {
                     tokio::time::sleep(RETRY_BACKOFF).await;
                 }
-                Err(Failure(why, _)) => {
-                    return Err(ClusterError::unusable(format!("cannot {doing}: {why}")));
+                Err(Failure { reason, .. }) => {
+                    return Err(ClusterError::unusable(format!("cannot {doing}: {reason}")));
                 }
             }
         }
@@ -102,9 +159,10 @@ impl<'a> Restorer<'a> {
         .await
     }
 
-    /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and
-    /// topics. Each is tried even if another fails. The lease stays until the brokers are restored,
-    /// and the journal until all has succeeded.
+    /// Waits for the repaired brokers, restores broker properties, aborts the run's transactions
+    /// and deletes its groups and topics. Each is tried even if another fails. The lease stays until
+    /// the brokers are restored, and the journal until all has succeeded. The run's programs must
+    /// have ended.
     pub(super) async fn finish(
         &self,
         journal: &mut Journal,
@@ -118,15 +176,42 @@ impl<'a> Restorer<'a> {
         for broker in BTreeSet::of(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
+        if journal.may_have_transactions() {
+            let aborted = self
+                .abort_transactions(&journal.run, journal.transactional_ids.as_ref())
+                .await;
+            if aborted.is_ok() {
+                journal.note(|journal| journal.transactional_ids = Some(BTreeSet::new()));
+            }
+            outcome = outcome.and(aborted);
+        }
         outcome = outcome.and(self.remove_group_configs(journal).await);
         journal.note(|journal| journal.has_topics = false);
         let deleted = self.delete(&journal.run, Some(journal), report_wait).await;
         journal.is_deleted = matches!(deleted, Ok(Remains::Nothing));
         let remains = outcome.and(deleted)?;
-        if journal.faults.is_empty() {
+        if journal.faults.is_empty() && !journal.has_containers {
             journal.remove()?;
         }
         Ok(remains)
+    }
+
+    /// `recorded` has their IDs, if the brokers do not list them.
+    pub(super) async fn abort_transactions(
+        &self,
+        run: &str,
+        recorded: Option<&BTreeSet<String>>,
+    ) -> Result<(), ClusterError> {
+        let doing = format!(
+            "abort the transactions whose IDs begin with {}",
+            prefix_of(run)
+        );
+        self.retry(&doing, || transactions::abort(&self.admin, run, recorded))
+            .await
+    }
+
+    pub(super) async fn open_transactions(&self) -> Result<OpenTransactions, ClusterError> {
+        Ok(OpenTransactions::list(&self.admin, &self.view().await?.brokers).await)
     }
 
     async fn remove_group_configs(&self, journal: &mut Journal) -> Result<(), ClusterError> {
@@ -175,7 +260,7 @@ impl<'a> Restorer<'a> {
         {
             check_rejoined(self.endpoint, &journal.cluster_id, *node, true)
                 .await
-                .map_err(|why| Failure(why, true))?;
+                .map_err(Failure::passing)?;
         }
         Ok(())
     }
@@ -188,7 +273,7 @@ impl<'a> Restorer<'a> {
         let found = brokers
             .iter()
             .find(|view| view.id == *broker)
-            .ok_or_else(|| Failure(format!("broker {broker} is down"), true))?;
+            .ok_or_else(|| Failure::passing(format!("broker {broker} is down")))?;
         let change = ConfigChange {
             set: set.clone(),
             unset: unset.clone(),
@@ -272,20 +357,22 @@ impl<'a> Restorer<'a> {
             let (mut runs, mut errors) = self
                 .list(journal.is_none_or(|journal| journal.has_groups))
                 .await?;
-            let Leftovers { mut topics, groups } = runs.remove(run).unwrap_or_default();
+            let Leftovers {
+                mut topics, groups, ..
+            } = runs.remove(run).unwrap_or_default();
             let keeps_lease = journal.is_some_and(Journal::has_changed_brokers)
                 && topics.iter().any(Lease::includes);
             if keeps_lease {
                 topics.retain(|topic| !Lease::includes(topic));
             }
-            let are_topics_final =
-                topics.is_empty() || self.delete_topics(&topics, journal).await?;
+            let mut failures = Failures::default();
             for (group, coordinator) in &groups {
-                self.admin.delete_group(coordinator, group).await?;
+                failures.add(self.delete_group(coordinator, group).await);
             }
-            if !are_topics_final || !groups.is_empty() {
-                return Err(Failure("the cluster still lists them".to_owned(), true));
+            if !topics.is_empty() {
+                failures.add(self.delete_topics(&topics, journal).await);
             }
+            failures.into_result()?;
             match errors.pop() {
                 Some((_, error)) => Err(error.into()),
                 None if keeps_lease => Ok(Remains::Lease),
@@ -302,15 +389,31 @@ impl<'a> Restorer<'a> {
             .await
     }
 
-    /// Releases a lease among them whose deletion is refused. Returns whether nothing has changed,
-    /// because the cluster deletes no topics.
+    /// It fails even if the group is deleted, because only the next listing confirms that.
+    async fn delete_group(&self, coordinator: &HostPort, group: &str) -> Result<(), Failure> {
+        match self.admin.delete_group(coordinator, group).await {
+            Ok(()) => Err(still_listed()),
+            Err(error) if error.code() == Some(ErrorCode::NON_EMPTY_GROUP) => {
+                let mut reason = format!("the group {group:?} still has members");
+                // The session of a member that cannot be removed may yet expire.
+                if let Err(error) = self.admin.remove_members(coordinator, group).await {
+                    reason += &format!(", which cannot be removed: {error}");
+                }
+                Err(Failure::passing(reason))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Releases a lease among them whose deletion is refused. It succeeds only if nothing has
+    /// changed, because the cluster deletes no topics.
     async fn delete_topics(
         &self,
         topics: &[TopicName],
         journal: Option<&Journal>,
-    ) -> Result<bool, Failure> {
+    ) -> Result<(), Failure> {
         let Err(error) = self.admin.delete_topics(topics).await else {
-            return Ok(false);
+            return Err(still_listed());
         };
         let AdminError::Topics { failed } = &error else {
             return Err(error.into());
@@ -332,12 +435,19 @@ impl<'a> Restorer<'a> {
                 .await
                 .map_err(|failure| unreleased(&error, &failure))?;
         }
-        if error.code() == Some(ErrorCode::TOPIC_DELETION_DISABLED) {
-            Ok(held.is_empty())
+        if error.code() != Some(ErrorCode::TOPIC_DELETION_DISABLED) {
+            return Err(error.into());
+        }
+        if held.is_empty() {
+            Ok(())
         } else {
-            Err(error.into())
+            Err(still_listed())
         }
     }
+}
+
+fn still_listed() -> Failure {
+    Failure::passing("the cluster still lists them".to_owned())
 }
 
 fn unreleased(deletion: &AdminError, release: &AdminError) -> Failure {
@@ -349,7 +459,10 @@ fn unreleased(deletion: &AdminError, release: &AdminError) -> Failure {
          that needs Create on the topics with the prefix `{PREFIX_START}`, and DescribeConfigs if \
          a topic policy requires properties"
     );
-    Failure(reason, !is_rejected)
+    Failure {
+        reason,
+        is_final: is_rejected,
+    }
 }
 
 #[cfg(test)]
@@ -359,12 +472,12 @@ mod tests {
     #[test]
     fn an_exhausted_wait_for_the_quota_is_not_repeated() {
         let is_retried = |code| {
-            Failure::from(AdminError::Refused {
+            !Failure::from(AdminError::Refused {
                 asked: "DeleteTopics",
                 code,
                 message: None,
             })
-            .1
+            .is_final
         };
         assert!(
             !is_retried(ErrorCode::THROTTLING_QUOTA_EXCEEDED)

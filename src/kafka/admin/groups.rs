@@ -12,8 +12,8 @@ use kafka_protocol::messages::offset_commit_request::{
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest,
-    DescribeGroupsRequest, EndTxnRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest,
-    LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest, LeaveGroupRequest,
+    ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,7 @@ fn id(group: &str) -> GroupId {
     StrBytes::from(group.to_owned()).into()
 }
 
-fn check(request: &'static str, code: i16) -> Result<(), AdminError> {
+pub(super) fn check(request: &'static str, code: i16) -> Result<(), AdminError> {
     AttemptError::check(request, code, None).map_err(AttemptError::into_error)
 }
 
@@ -240,24 +240,6 @@ impl Admin {
         check("Heartbeat", self.send(broker, &request).await?.error_code)
     }
 
-    /// Aborts the transaction of a producer that does not exist. It changes nothing, and its error
-    /// shows whether the user may write with this ID. FindCoordinator would check only Describe,
-    /// and could create the transaction log.
-    pub(crate) async fn probe_transaction(
-        &self,
-        broker: &HostPort,
-        transactional_id: &str,
-    ) -> Result<(), AdminError> {
-        let request = EndTxnRequest::default()
-            .with_transactional_id(StrBytes::from(transactional_id.to_owned()).into());
-        check(
-            "EndTxn",
-            self.send(broker, &request.with_producer_id((-1).into()))
-                .await?
-                .error_code,
-        )
-    }
-
     /// Ends a member's session, as its timeout would. One that is gone counts as removed.
     pub(crate) async fn remove_member(
         &self,
@@ -277,15 +259,19 @@ impl Admin {
                 self.send(coordinator, &request).await?.error_code,
             )
         } else {
-            let members = vec![MemberIdentity::default().with_member_id(member)];
-            let response = self
-                .send(
-                    coordinator,
-                    &LeaveGroupRequest::default()
-                        .with_group_id(id(group))
-                        .with_members(members),
-                )
-                .await?;
+            let request = || LeaveGroupRequest::default().with_group_id(id(group));
+            let members = vec![MemberIdentity::default().with_member_id(member.clone())];
+            let response = match self
+                .send(coordinator, &request().with_members(members))
+                .await
+            {
+                // Before version 3, a request has one member.
+                Err(RpcError::Unsendable { .. }) => {
+                    self.send(coordinator, &request().with_member_id(member))
+                        .await?
+                }
+                response => response?,
+            };
             (
                 "LeaveGroup",
                 response
@@ -299,6 +285,23 @@ impl Admin {
         } else {
             check(api, code)
         }
+    }
+
+    /// Removes the members of a classic or a consumer group, including static ones, which do not
+    /// leave when they close. It finds no members in a group of another type.
+    pub(crate) async fn remove_members(
+        &self,
+        coordinator: &HostPort,
+        group: &str,
+    ) -> Result<(), AdminError> {
+        let view = self
+            .describe_group_of_classic_member(coordinator, group)
+            .await?;
+        for member in view.members.keys() {
+            self.remove_member(coordinator, group, member, view.epoch.is_some())
+                .await?;
+        }
+        Ok(())
     }
 
     /// Partitions without a committed offset are left out.

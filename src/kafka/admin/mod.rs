@@ -34,6 +34,7 @@ mod tests;
 #[cfg(test)]
 mod topic_tests;
 mod topics;
+mod transactions;
 mod validation;
 mod view;
 

@@ -49,6 +49,12 @@ pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     fn will_remove_group_config(&self, _group: &str) -> bool {
         false
     }
+
+    /// A producer is about to get this transactional ID. Returns whether that is safe; if not, the
+    /// namespace closes its connection.
+    fn admits_transactional_id(&self, _id: &str) -> bool {
+        true
+    }
 }
 
 impl ProxyOwner for () {}

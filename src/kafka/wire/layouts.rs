@@ -48,6 +48,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<&'static [Field]> {
         ApiKey::DescribeGroups => DESCRIBE_GROUPS,
         ApiKey::ConsumerGroupDescribe => CONSUMER_GROUP_DESCRIBE,
         ApiKey::ListGroups => LIST_GROUPS,
+        ApiKey::ListTransactions => LIST_TRANSACTIONS,
         ApiKey::DeleteGroups => DELETE_GROUPS,
         ApiKey::OffsetFetch => OFFSET_FETCH,
         ApiKey::OffsetCommit => OFFSET_COMMIT,
@@ -72,6 +73,18 @@ pub(super) const NAMED_RESULTS: &[Field] = &[
 const RESULTS_BY_NAME: &[Field] = &[
     since(0, Fixed(4)),                      // throttle time ms
     since(0, Array(&Struct(NAMED_RESULTS))), // results
+];
+
+const LISTED_TRANSACTIONS: &[Field] = &[
+    since(0, Name),     // transactional id
+    since(0, Fixed(8)), // producer id
+    since(0, Text),     // state
+];
+
+const LIST_TRANSACTIONS: &[Field] = &[
+    since(0, Fixed(6)),     // throttle time ms, error code
+    since(0, Array(&Text)), // unknown state filters
+    since(0, Array(&Struct(LISTED_TRANSACTIONS))),
 ];
 
 const SASL_HANDSHAKE: &[Field] = &[

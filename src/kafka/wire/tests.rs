@@ -224,6 +224,7 @@ proptest! {
         check_request_layout::<AddOffsetsToTxnRequest>(seed);
         check_request_layout::<ShareGroupHeartbeatRequest>(seed);
         check_response_layout::<ListGroupsRequest>(seed);
+        check_response_layout::<ListTransactionsRequest>(seed);
         check_response_layout::<DescribeClusterRequest>(seed);
         check_response_layout::<DescribeQuorumRequest>(seed);
         check_response_layout::<ElectLeadersRequest>(seed);

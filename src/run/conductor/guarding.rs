@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures_util::future::OptionFuture;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Run;
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Deployment;
+use crate::fault::UndoError;
 use crate::member::heartbeat;
 use crate::record::course::EndCause;
 use crate::run::intake::PendingResults;
@@ -36,6 +36,7 @@ impl Run<'_> {
             Some(danger) = cluster.until_unsafe() => format!(
                 "{danger}, so the run ended early to undo its faults"
             ),
+            reason = self.late_repair.wait() => reason.clone(),
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(
                 plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock
@@ -49,10 +50,10 @@ impl Run<'_> {
         }
         // The steps end first. The clients can take seconds to close, and the faults must not wait
         // for that.
-        let (measured, _) = tokio::join!(
+        let (measured, ()) = tokio::join!(
             biased;
             measuring,
-            OptionFuture::from(cluster.needs_lease().then(|| self.undo_faults(&**cluster, true)))
+            self.undo_lasting_faults(&**cluster)
         );
         let folder = self.folder.path().to_owned();
         Ok(Box::pin(async move {
@@ -64,12 +65,20 @@ impl Run<'_> {
         }))
     }
 
+    /// Undoes the faults on brokers that others use.
+    pub(super) async fn undo_lasting_faults(&self, cluster: &dyn Deployment) {
+        if cluster.needs_lease() {
+            self.undo_faults(cluster, true).await;
+        }
+    }
+
     /// Unless the cluster `stays`, only what would block its removal is undone.
     pub(super) async fn undo_faults(&self, cluster: &dyn Deployment, stays: bool) {
         for (undo, failure) in self.guards.undo_all(cluster, self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
-            let retry = if self.is_existing {
-                "; chaos will try again at the end of the run"
+            let is_denied = matches!(&failure, UndoError::Cluster(error) if error.is_denial());
+            let retry = if self.is_existing && !is_denied {
+                "; chaos will try again"
             } else {
                 ""
             };
@@ -105,11 +114,15 @@ impl Run<'_> {
         }
     }
 
-    /// Returns the warnings about the user's programs.
+    /// Ends the user's programs, unless that is done. Returns the new warnings about them.
     pub(super) async fn tear_down(&self, cluster: &dyn Deployment) -> BTreeSet<String> {
+        if self.are_programs_ended.load(Ordering::Relaxed) {
+            return BTreeSet::new();
+        }
         for workload in &self.workloads {
             workload.tear_down(self.setting(cluster)).await;
         }
+        self.are_programs_ended.store(true, Ordering::Relaxed);
         self.program_warnings.take()
     }
 }

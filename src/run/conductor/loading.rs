@@ -22,6 +22,7 @@ use crate::run::intake::Intake;
 use crate::run::load::Load;
 use crate::run::load_test::Observer;
 use crate::run::phases::PhaseMachine;
+use crate::run::repair_watch::RepairWatch;
 use crate::run::steps::StepRecorder;
 use crate::run::{RunError, brokers, handover, layers, load_test, scope, workers};
 use crate::ui::colour::Tone;
@@ -62,7 +63,12 @@ impl Run<'_> {
             is_load_test: plan.is_load_test(),
         };
         let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
-        let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));
+        let repairs = RepairWatch::new(Arc::clone(cluster), Arc::clone(&self.late_repair));
+        let step_events = Arc::new(StepRecorder::new(
+            events.clone(),
+            Some(prober.nudge()),
+            Some(repairs),
+        ));
         let steps_at = phases.steps_at;
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.link_proxy().map_or(0, LinkProxy::refused);

@@ -166,6 +166,23 @@ async fn an_application_reaches_only_the_existing_topics_that_the_user_names() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_run_leaves_no_transaction_and_no_member_behind() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.until_in_sync().await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    let chaos = &|arguments: &str| project.chaos(arguments);
+    let cluster = matrix::Cluster {
+        state: State::Healthy,
+        listeners,
+        folder: project.folder.path(),
+        fault_options: "",
+        chaos,
+    };
+    cluster.check_transactions_and_members_are_ended().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_that_deletes_no_topics_is_not_locked_by_a_lease() {
     let _turn = support::alone().await;
     let project = Project::with_config(3, &[("delete.topic.enable", "false")]).await;

@@ -13,6 +13,7 @@ mod disk_space;
 mod lease;
 mod offsets;
 mod output;
+mod restoring;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -380,7 +380,7 @@ async fn a_dry_run_names_everything_while_the_bootstrap_server_is_down() {
     let lines = Vec::from_iter(
         report
             .lines()
-            .filter(|line| !line.starts_with("the groups of broker 2 are unknown: ")),
+            .filter(|line| !line.contains(" are unknown: ")),
     );
     let expected = [
         "1a2b3c4d: would undo the stop of node 1",
@@ -391,7 +391,15 @@ async fn a_dry_run_names_everything_while_the_bootstrap_server_is_down() {
         "  topic chaos-1a2b3c4d-a",
         "  topic chaos-1a2b3c4d-b",
     ];
-    assert_eq!((lines, report.lines().count()), (expected.to_vec(), 8));
+    assert_eq!((lines, report.lines().count()), (expected.to_vec(), 10));
+    // Broker 1 has no ListTransactions.
+    for unknown in [
+        "groups of broker 2",
+        "transactions of broker 1",
+        "transactions of broker 2",
+    ] {
+        assert!(report.contains(unknown), "{report}");
+    }
     assert!(cluster.topics().len() == 2 && actions(&journals).is_empty());
 }
 
@@ -418,4 +426,40 @@ async fn a_repair_that_cannot_proceed_ends_and_says_what_is_left() {
     );
     assert!(cluster.is_restored() && cluster.topics().is_empty() && exists(&journals));
     assert!(clock.now().since(began) < std::time::Duration::from_secs(180));
+}
+
+#[tokio::test]
+async fn a_failed_repair_is_retried_and_a_denied_one_is_not() {
+    for (first_code, expected) in [(1, "start\nstart\n"), (77, "start\n")] {
+        let cluster = Cluster::start().await;
+        let script =
+            format!("echo start >>actions; [ -e tried ] || {{ touch tried; exit {first_code}; }}");
+        let mut changes = stop("done");
+        changes["faults"][0]["control"]["commands"]["commands"]["start"] =
+            json!(["sh", "-c", script]);
+        changes["faults"][0]["node"] = json!(2);
+        changes["disturbed"] = json!([2]);
+        let journals = cluster.journal(&changes);
+        let returns = async {
+            while actions(&journals) != "start\nstart\n" {
+                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            }
+            let _broker = FakeBroker::start(2, 0, &cluster.state).await;
+            std::future::pending().await
+        };
+        let cleaned = tokio::select! {
+            cleaned = cluster.clean(&journals) => cleaned,
+            never = returns => never,
+        };
+        let is_denied = first_code == 77;
+        assert_eq!(
+            (
+                actions(&journals).as_str(),
+                cleaned.is_err(),
+                exists(&journals)
+            ),
+            (expected, is_denied, is_denied),
+            "{cleaned:?}"
+        );
+    }
 }

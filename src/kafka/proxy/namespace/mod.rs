@@ -204,37 +204,53 @@ impl Namespace {
         version: i16,
     ) -> Result<(Bytes, Placeholders), String> {
         let body = &frame[4..];
+        let spans = request_spans(body, api, version)?;
+        if api == ApiKey::InitProducerId {
+            self.check_transactional_id(&spans, body)?;
+        }
         let mut placeholders = Placeholders::default();
-        let frame = replaced(
-            frame,
-            &request_spans(body, api, version)?,
-            |span| match self.decide(api, span, body) {
-                Decision::Keep => Ok(None),
-                Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
-                Decision::Deny(denial, code) => {
-                    self.owner.denied(&denial);
-                    let prefix = &self.spec.prefix;
-                    let number = placeholders.0.len() as u64;
-                    // The parenthesis makes a name invalid. If it is not closed, that also holds
-                    // for a regular expression.
-                    let placeholder = match (span.kind, denial) {
-                        (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
-                        (_, Denial::Write(topic) | Denial::Change(_, topic)) => {
-                            format!("{prefix}{topic}(denied)").into_bytes()
-                        }
-                        (_, Denial::OutsideNamespace(_)) => {
-                            format!("{prefix}(denied-{number}").into_bytes()
-                        }
-                    };
-                    let field = encoded(span, TOPIC, &placeholder);
-                    placeholders
-                        .0
-                        .insert(placeholder, (body[span.field.clone()].to_vec(), code));
-                    field.map(Some)
-                }
-            },
-        )?;
+        let frame = replaced(frame, &spans, |span| match self.decide(api, span, body) {
+            Decision::Keep => Ok(None),
+            Decision::Rename(name) => encoded(span, body[span.field.start], &name).map(Some),
+            Decision::Deny(denial, code) => {
+                self.owner.denied(&denial);
+                let prefix = &self.spec.prefix;
+                let number = placeholders.0.len() as u64;
+                // The parenthesis makes a name invalid. If it is not closed, that also holds
+                // for a regular expression.
+                let placeholder = match (span.kind, denial) {
+                    (FieldKind::TopicId, _) => [*PLACEHOLDER_ID, number.to_be_bytes()].concat(),
+                    (_, Denial::Write(topic) | Denial::Change(_, topic)) => {
+                        format!("{prefix}{topic}(denied)").into_bytes()
+                    }
+                    (_, Denial::OutsideNamespace(_)) => {
+                        format!("{prefix}(denied-{number}").into_bytes()
+                    }
+                };
+                let field = encoded(span, TOPIC, &placeholder);
+                placeholders
+                    .0
+                    .insert(placeholder, (body[span.field.clone()].to_vec(), code));
+                field.map(Some)
+            }
+        })?;
         Ok((frame, placeholders))
+    }
+
+    /// An InitProducerId request has no other name, and none without transactions.
+    fn check_transactional_id(&self, spans: &[Span], body: &[u8]) -> Result<(), String> {
+        for span in spans.iter().filter(|span| !span.value.is_empty()) {
+            let id = String::from_utf8_lossy(&body[span.value.clone()]);
+            if !self
+                .owner
+                .admits_transactional_id(&format!("{}{id}", self.spec.prefix))
+            {
+                let what = "a transactional ID that the journal cannot record";
+                self.owner.denied(&outside(ApiKey::InitProducerId, what));
+                return Err(format!("it has {what}"));
+            }
+        }
+        Ok(())
     }
 
     fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
