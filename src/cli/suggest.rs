@@ -54,7 +54,7 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
     ),
     (
         "--payload-monotonic",
-        &["--set 'producers.*.record={template=\"{counter}\"}'"],
+        &["--set 'producers.*.record={template=\"{counter}\",id-header=\"off\"}'"],
     ),
     (
         "--transaction-duration-ms",
@@ -67,8 +67,9 @@ const EQUIVALENTS: &[(&str, &[&str])] = &[
         "--socket-buffer-size",
         &["--engine java -X consumer.receive.buffer.bytes=2097152"],
     ),
-    ("--threads --num-fetch-threads", &["--consumers N"]),
-    ("--timeout --duration", &["--for DURATION"]),
+    ("--threads --num-fetch-threads", &["--consumers 1"]),
+    ("--random-seed", &["--set 'seed=1'"]),
+    ("--duration", &["--for DURATION"]),
 ];
 
 /// Options of Kafka's perf tests that `chaos bench` has no equivalent for, and what it does instead.
@@ -81,6 +82,10 @@ const BENCH_LIMITS: &[(&str, &str)] = &[
     (
         "--reporting-interval --show-detailed-stats",
         "progress comes every 5 s, and the run's CSV files have every second",
+    ),
+    (
+        "--timeout",
+        "it limits the silence between two records, and `--for` limits the whole test",
     ),
     ("--group", "the consumers join no group, and commit nothing"),
     (

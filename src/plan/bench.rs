@@ -102,7 +102,7 @@ impl Default for Workload {
 
 impl Workload {
     /// A name without `producer.`, `consumer.` or `topic.` before it goes to the producers, unless
-    /// only consumers have it or run.
+    /// only consumers have it or run. `client.rack` goes to both.
     ///
     /// # Errors
     /// Why the property cannot be set here. The text does not contain the value.
@@ -138,6 +138,11 @@ impl Workload {
         }
         self.properties
             .insert((owner, name.to_owned()), value.to_owned());
+        // It says where all clients are, and consumers need it to fetch from followers.
+        if name == "client.rack" && prefixed.is_none() {
+            self.properties
+                .insert((Owner::Consumer, name.to_owned()), value.to_owned());
+        }
         Ok(())
     }
 

@@ -23,6 +23,8 @@ pub(super) struct Definition {
     kind: &'static str,
     /// The minimum and maximum of a number, and perhaps one more value. Otherwise the words.
     allowed: Vec<&'static str>,
+    /// Those of Kafka's releases whose Java client has it.
+    pub(super) releases: &'static str,
 }
 
 pub(super) static CATALOG: LazyLock<Vec<Definition>> = LazyLock::new(|| {
@@ -66,7 +68,9 @@ pub(super) fn long_form<'v>(
 
 impl Definition {
     fn parse(line: &'static str) -> Option<Self> {
-        let [library, client, name, kind, allowed] = line.split(' ').collect::<Vec<_>>()[..] else {
+        let [library, client, name, kind, allowed, releases] =
+            line.split(' ').collect::<Vec<_>>()[..]
+        else {
             return None;
         };
         Some(Self {
@@ -79,6 +83,7 @@ impl Definition {
             name,
             kind,
             allowed: allowed.split(',').collect(),
+            releases,
         })
     }
 

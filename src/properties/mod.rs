@@ -188,7 +188,36 @@ impl Scope {
 pub(crate) fn of_client(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut properties = merged(fields, scope, context);
     drop_those_of_other_clients(fields, scope, &mut properties);
+    warn_of_other_releases(fields, scope, context.kafka, &properties);
     properties
+}
+
+/// The Java client silently ignores a property that only its other releases have.
+pub(crate) fn warn_of_other_releases(
+    fields: &Fields<'_>,
+    scope: Scope,
+    kafka: &str,
+    properties: &[Property],
+) {
+    let client = match scope {
+        Scope::Producer(EngineKind::Java) => Client::Producer,
+        Scope::Consumer(EngineKind::Java) => Client::Consumer,
+        _ => return,
+    };
+    for Property { key, key_span, .. } in properties {
+        if let Some(definition) = client_catalog::find(EngineKind::Java, client, key)
+            && !server_config::is_among(kafka, definition.releases)
+        {
+            let message = format!("`{key}` is ignored: the Java client of Kafka {kafka} lacks it");
+            let hint = format!(
+                "remove it, or set `kafka` in [cluster] to a release that has it: {}",
+                definition.releases.replace(',', ", ")
+            );
+            fields
+                .problems
+                .push(Problem::warning(key_span.clone(), message).hint(hint));
+        }
+    }
 }
 
 /// Producers and consumers often share their properties, and each ignores the other's with a

@@ -22,6 +22,7 @@ pub(crate) fn by_native_consumer(name: &str, value: &str) -> bool {
 fn by_native_producer(name: &str, value: &str, config: &BTreeMap<String, String>) -> bool {
     match name {
         "partitioner.class" => !value.is_empty(),
+        "partitioner.rack.aware" => value.eq_ignore_ascii_case("true"),
         "compression.lz4.level" => {
             value != LZ4_LEVEL
                 && config

@@ -264,3 +264,24 @@ fn a_varied_property_replaces_every_spelling() {
         }
     }
 }
+
+#[test]
+fn a_property_of_a_later_java_client_is_valid_there_and_a_warning_before() {
+    for (name, value) in [
+        ("partitioner.rack.aware", "true"),
+        ("client.rack", "'a'"),
+        ("metadata.cluster.check.enable", "true"),
+        ("bootstrap.resolve.timeout.ms", "60000"),
+    ] {
+        let with = |kafka: &str| {
+            let Parsed { warnings, .. } = checked(&format!(
+                "name = 'p'\ncluster = {{ kafka = '{kafka}' }}\n\
+                 topic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
+                 [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\nengine = 'java'\n\
+                 config = {{ '{name}' = {value} }}"
+            ));
+            format!("{warnings:?}").contains(&format!("the Java client of Kafka {kafka} lacks it"))
+        };
+        assert_eq!(["4.4.0", "4.3.0"].map(with), [false, true], "{name}");
+    }
+}

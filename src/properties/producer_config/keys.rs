@@ -1,7 +1,7 @@
 //! Every property of the Java producer, with its valid values and the native producer's support for
 //! it.
 //!
-//! Names, types and bounds are those of `ProducerConfig` in Kafka 4.3.0.
+//! Names, types and bounds are those of `ProducerConfig` in Kafka 4.4.0.
 
 use super::Setting;
 use super::Support::{Honoured, NotYet, Refused};
@@ -46,6 +46,14 @@ pub(super) const SETTINGS: &[Setting] = &[
         Honoured,
     ),
     setting(
+        "bootstrap.resolve.timeout.ms",
+        Whole {
+            min: 0,
+            max: LONG_MAX,
+        },
+        NotYet { like: None },
+    ),
+    setting(
         "bootstrap.servers",
         Text,
         Refused("use the group's `bootstrap` key, which defaults to the cluster's brokers"),
@@ -57,6 +65,14 @@ pub(super) const SETTINGS: &[Setting] = &[
             max: LONG_MAX,
         },
         Honoured,
+    ),
+    setting(
+        "buffer.memory.allocation.strategy",
+        Word {
+            words: &["FULL", "INCREMENTAL"],
+            any_case: true,
+        },
+        NotYet { like: None },
     ),
     setting(
         "client.dns.lookup",
@@ -76,6 +92,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         Text,
         Refused("client IDs are derived from the group name: NAME-0, NAME-1 and so on"),
     ),
+    setting("client.rack", Text, NotYet { like: None }),
     setting(
         "compression.gzip.level",
         WholeOr {
@@ -170,6 +187,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         Honoured,
     ),
     setting(
+        "metadata.cluster.check.enable",
+        Truth,
+        NotYet {
+            like: Some("false"),
+        },
+    ),
+    setting(
         "metadata.max.age.ms",
         Whole {
             min: 0,
@@ -245,6 +269,13 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     setting("partitioner.class", Text, NotYet { like: None }),
     setting("partitioner.ignore.keys", Truth, Honoured),
+    setting(
+        "partitioner.rack.aware",
+        Truth,
+        NotYet {
+            like: Some("false"),
+        },
+    ),
     setting(
         "receive.buffer.bytes",
         Whole {
@@ -386,6 +417,16 @@ pub(super) const SETTINGS: &[Setting] = &[
         NotYet { like: None },
     ),
     setting("sasl.mechanism", Text, NotYet { like: None }),
+    setting(
+        "sasl.oauthbearer.allow.unverified.audience",
+        Truth,
+        NotYet { like: None },
+    ),
+    setting(
+        "sasl.oauthbearer.allow.unverified.issuer",
+        Truth,
+        NotYet { like: None },
+    ),
     setting(
         "sasl.oauthbearer.assertion.algorithm",
         Word {

@@ -3,9 +3,12 @@
 /// Why the native producer ignores a Java property, as a phrase that follows "the native producer".
 pub(crate) fn reason(name: &str) -> &'static str {
     match name {
+        "bootstrap.resolve.timeout.ms" => "resolves a bootstrap server's name when it connects",
+        "buffer.memory.allocation.strategy" => "has only one way to account for `buffer.memory`",
         "client.dns.lookup" => {
             "tries a host's addresses in turn and does not resolve canonical names"
         }
+        "client.rack" | "partitioner.rack.aware" => "does not choose partitions by rack",
         "compression.lz4.level" => {
             "supports only the fast LZ4 compressor, which Java uses at its default level of 9"
         }
@@ -13,6 +16,9 @@ pub(crate) fn reason(name: &str) -> &'static str {
             "cannot load Java classes"
         }
         "enable.metrics.push" => "does not push client metrics to brokers (KIP-714)",
+        "metadata.cluster.check.enable" => {
+            "does not ask a broker to check for a misrouted connection"
+        }
         _ if name.starts_with("metric") || name == "auto.include.jmx.reporter" => {
             "records events in the run's results instead of Kafka client metrics"
         }

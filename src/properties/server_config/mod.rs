@@ -44,6 +44,20 @@ static CATALOG: LazyLock<Vec<CatalogRow>> = LazyLock::new(|| {
         .collect()
 });
 
+/// A version between two releases of the catalog may have the properties of either.
+pub(super) fn is_among(kafka: &str, releases: &str) -> bool {
+    let older = RELEASES
+        .iter()
+        .rfind(|release| series(release) <= series(kafka));
+    let newer = RELEASES
+        .iter()
+        .find(|release| series(release) >= series(kafka));
+    older
+        .into_iter()
+        .chain(newer)
+        .any(|release| releases.contains(release))
+}
+
 impl CatalogRow {
     fn parse(line: &'static str) -> Option<Self> {
         let [scope, name, kind, allowed, releases] = line.split(' ').collect::<Vec<_>>()[..] else {
@@ -62,18 +76,8 @@ impl CatalogRow {
         })
     }
 
-    /// A version between two releases of the catalog may have the properties of either.
     fn applies_to(&self, kafka: &str) -> bool {
-        let older = RELEASES
-            .iter()
-            .rfind(|release| series(release) <= series(kafka));
-        let newer = RELEASES
-            .iter()
-            .find(|release| series(release) >= series(kafka));
-        older
-            .into_iter()
-            .chain(newer)
-            .any(|release| self.releases.contains(release))
+        is_among(kafka, self.releases)
     }
 
     fn words(&self) -> Vec<&'static str> {

@@ -11,13 +11,14 @@ use super::{COUNTED, Fake, until};
 use crate::program::{chaos, signal, text};
 use crate::released::files;
 
-/// Kafka 4.3's `--help` of both tools, without `--help` and `--version`.
+/// The `--help` of both tools in Kafka 3.9, 4.3 and 4.4, without `--help` and `--version`.
 const PERF_TEST_OPTIONS: &str = "--bootstrap-server --topic --num-records --payload-delimiter \
     --throughput --producer-props --command-property --producer.config --command-config \
     --print-metrics --transactional-id --transaction-duration-ms --warmup-records \
     --reporting-interval --record-size --payload-file --payload-monotonic --consumer.config \
     --date-format --fetch-size --from-latest --group --hide-header --include --messages \
-    --show-detailed-stats --socket-buffer-size --timeout";
+    --show-detailed-stats --socket-buffer-size --timeout --broker-list --threads \
+    --num-fetch-threads --key-distribution --record-key-range --random-seed";
 
 impl Fake {
     fn with_files(files: &[(&str, &str)]) -> Self {
@@ -186,6 +187,10 @@ fn a_setting_that_would_change_the_result_is_never_ignored() {
             "cannot apply `isolation.level`",
         ),
         ("bench -X client.rack=a", "cannot apply `client.rack`"),
+        (
+            "bench -X partitioner.rack.aware=true",
+            "cannot apply `partitioner.rack.aware`",
+        ),
         (
             "bench -X partitioner.class=a.B",
             "cannot apply `partitioner.class`",
