@@ -522,6 +522,16 @@ impl IncidentBuilder<'_> {
                 incident.remark(format!("at that time, {state}"));
             }
         }
+        if main.reason.is_wait_state() || main.reason.is_blank() {
+            let waiting = shares
+                .iter()
+                .map(pair)
+                .filter(|other| other.group == interval.pair.group);
+            let topics = Vec::from_iter(waiting.map(|other| intervals.topics.name(other.topic)));
+            if let Some(text) = self.delay_hint(group, topic, &topics) {
+                incident.remark(text);
+            }
+        }
         if self.analysis.apps.process(owner_of(group)).is_none() {
             let producers = self.producers(group);
             incident.parts.effect = if incident.stalled_pairs > 1 {
@@ -581,6 +591,22 @@ impl IncidentBuilder<'_> {
             blocked.or(interval.pair.has_partition().then_some(name)),
             timer,
         );
+    }
+
+    /// An application can leave records in a topic of its own on purpose, until their retry is due.
+    /// `waiting` are all topics on which its reads stalled.
+    fn delay_hint(&self, group: &str, topic: &str, waiting: &[&str]) -> Option<String> {
+        let app = self.analysis.apps.process(app_of_reader(group)?)?;
+        let reads_others = app.inputs.difference(&app.outputs).next().is_some();
+        if !reads_others || !waiting.iter().all(|topic| app.outputs.contains(*topic)) {
+            return None;
+        }
+        let prefix = self.analysis.settings.plan.as_ref()?.prefix();
+        let name = topic.strip_prefix(&prefix).unwrap_or(topic);
+        Some(format!(
+            "it writes to {name} itself; if it delays those records on purpose, as in a retry \
+             topic, add `ignore-topics = [{name:?}]` to its [[apps]]"
+        ))
     }
 
     /// Completes a statement such as `Writes to orders/0 waited`, with the time and the reason, or
