@@ -85,7 +85,7 @@ use crate::analyze::parts::RunPart;
 use crate::ids::{BrokerId, TopicName};
 use crate::model::ProducerSpec;
 use crate::record::apps::app_of_reader;
-use crate::record::course::{RunEvent, Watched};
+use crate::record::course::{DeniedRequests, RunEvent, Watched};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::event::{Event, GroupInfo, Phase, RunStarted, TimedEvent, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -126,6 +126,8 @@ pub struct Analysis {
     errors: ErrorLedger,
     group_warnings: BTreeMap<String, BTreeSet<String>>,
     program_warnings: Vec<String>,
+    /// In the order of their last times.
+    denials: Vec<DeniedRequests>,
     watched: Option<Watched>,
     /// A kill of these nodes begins with SIGTERM.
     unkillable: Vec<BrokerId>,
@@ -215,6 +217,7 @@ impl Analysis {
                     .extend(warnings::of_cpu_pressure(*percent)),
                 RunEvent::Unkillable { nodes } => self.unkillable.clone_from(nodes),
                 RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
+                RunEvent::Denied(denied) => self.denials.push(denied.clone()),
                 RunEvent::ProgramWarning { text } => self.program_warnings.push(text.to_string()),
                 _ => {}
             },

@@ -5,12 +5,15 @@ mod apps;
 mod checks;
 pub(super) mod class;
 mod harm;
+mod namespace;
 #[cfg(test)]
 mod tests;
 mod untested;
 
 use self::checks::{CHECKS, Rule};
-pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED};
+pub(crate) use self::checks::{
+    DRAIN_CUT_SHORT, NAMESPACE_DENIED, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED,
+};
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
@@ -335,8 +338,9 @@ impl CheckSubject<'_> {
 
 impl Case<'_> {
     fn reasons(&self, number: usize, evidence: &Evidence<'_>) -> Vec<Reason> {
-        let mut reasons = Vec::new();
+        let mut all = Vec::new();
         for subject in &self.subjects {
+            let mut reasons = Vec::new();
             let is_about_damage = matches!(
                 subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage()
             );
@@ -380,8 +384,9 @@ impl Case<'_> {
                     });
                 }
             }
+            all.extend(namespace::excuse(reasons, *subject, evidence));
         }
-        reasons
+        all
     }
 
     /// Whether it is the case of a client's records, and a flow or an expectation has found them
@@ -505,6 +510,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
     for (number, case) in cases.iter().enumerate() {
         all.extend(case.reasons(number, evidence));
     }
+    let mut all = namespace::without_repetitions(all);
     let mut checks = Vec::new();
     for (number, case) in cases.iter().enumerate() {
         for reason in &mut all {

@@ -1,5 +1,5 @@
 //! The proxy of a user's program: an application, a Compose service, a helper or a check. What it
-//! is denied becomes a warning.
+//! is denied becomes a warning, and evidence for the verdict.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::SetOnce;
 
 use super::workload::{SetupContext, Warnings};
+use crate::clock::Clock;
 use crate::cluster::existing::{GroupJournal, missing_acl};
 use crate::cluster::proxy::ProxyConfig;
 use crate::ids::TopicName;
@@ -22,6 +23,9 @@ pub(super) type DeniedWrite = SetOnce<TopicName>;
 struct Program {
     /// As warnings name it.
     title: String,
+    /// As the verdict finds it.
+    name: String,
+    clock: Clock,
     warnings: Warnings,
     /// `None`: chaos has started the cluster, so only a step revokes an ACL, and nothing has to be
     /// restored.
@@ -57,6 +61,7 @@ impl ProxyOwner for Program {
             "the namespace denied a request of {}: {what}",
             self.title
         ));
+        self.warnings.add_denial(&self.name, what, self.clock.now());
     }
 
     fn unauthorized(&self, api: i16, code: ErrorCode) {
@@ -167,6 +172,8 @@ fn config_with(
     }
     config.owner = Some(Arc::new(Program {
         title,
+        name: group.to_owned(),
+        clock: context.clock.clone(),
         warnings: context.warnings.clone(),
         journal: context.cluster.group_journal(),
         allows_writes: context.allows_writes,

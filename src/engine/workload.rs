@@ -4,7 +4,7 @@
 //! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and
 //! one entry in [`KINDS`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
@@ -23,10 +23,13 @@ use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
 use crate::judge::Ending;
+use crate::masking::Masked;
 use crate::member::control::Control;
 use crate::member::launch::Remote;
+use crate::ordering::Order;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
+use crate::record::course::DeniedRequests;
 use crate::record::event::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
@@ -65,13 +68,19 @@ pub(crate) struct SetupContext<'a> {
 /// Distinct warnings about the user's programs. They can arise before the event stream exists, so
 /// the run records them at its end.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Warnings(Arc<Mutex<BTreeSet<String>>>);
+pub(crate) struct Warnings {
+    texts: Arc<Mutex<BTreeSet<String>>>,
+    denials: Arc<Mutex<Denials>>,
+}
+
+/// For each program and kind of request, the first and the last time that it was denied.
+type Denials = BTreeMap<(String, String), (Moment, Moment)>;
 
 impl Warnings {
     const MAX: usize = 200;
 
     pub(crate) fn add(&self, warning: String) {
-        let mut all = self.0.lock();
+        let mut all = self.texts.lock();
         let is_kept = all.len() < Self::MAX || all.contains(&warning);
         all.insert(if is_kept {
             warning
@@ -84,7 +93,31 @@ impl Warnings {
     }
 
     pub(crate) fn take(&self) -> BTreeSet<String> {
-        std::mem::take(&mut self.0.lock())
+        std::mem::take(&mut self.texts.lock())
+    }
+
+    /// Each denial has a warning too, so [`Self::add`] reports an overflow.
+    pub(super) fn add_denial(&self, program: &str, what: String, now: Moment) {
+        let mut denials = self.denials.lock();
+        let key = (program.to_owned(), what);
+        if denials.len() < Self::MAX || denials.contains_key(&key) {
+            denials.entry(key).or_insert((now, now)).1 = now;
+        }
+    }
+
+    /// In the order of their last times.
+    pub(crate) fn take_denials(&self, events: &EventSink) -> Vec<DeniedRequests> {
+        let mut all = Vec::new();
+        for ((program, what), (first, last)) in std::mem::take(&mut *self.denials.lock()) {
+            all.push(DeniedRequests {
+                program,
+                what: Masked::new(&what),
+                first_us: events.time_us(first),
+                last_us: events.time_us(last),
+            });
+        }
+        all.order_by_key(|denied| denied.last_us);
+        all
     }
 }
 

@@ -11,7 +11,7 @@ use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
 use super::start_up::FirstWork;
 use crate::analyze::apps::model::{App, AppHang};
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::verdict::{Class, Damage, classes};
+use crate::analyze::verdict::{Class, Damage, NAMESPACE_DENIED, classes};
 use crate::ids::TopicName;
 use crate::judge::bug::{Bug, BugKind};
 use crate::masking::Masked;
@@ -240,6 +240,9 @@ impl Outcome {
             }
         }
         let mut symptoms = symptoms(app, &reasons);
+        if findings.reason_codes.contains(&NAMESPACE_DENIED) {
+            symptoms.retain(|symptom| symptom.kind != SymptomKind::Hang);
+        }
         for symptom in &mut symptoms {
             symptom.detail = symptom.detail.replace(namespace, "");
         }

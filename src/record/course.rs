@@ -62,6 +62,7 @@ pub(crate) enum RunEvent {
     ProgramWarning {
         text: Masked,
     },
+    Denied(DeniedRequests),
     /// The metadata log has these numbers of replicas and in-sync replicas for a partition that
     /// coordinators write to.
     InternalIsr {
@@ -89,6 +90,17 @@ pub(crate) enum RunEvent {
     },
     /// The end of a watch.
     Watched(Watched),
+}
+
+/// The requests of one kind that the namespace has denied one of the user's programs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DeniedRequests {
+    /// Empty for the helpers, which share a proxy.
+    pub(crate) program: String,
+    /// The request, and how to allow it.
+    pub(crate) what: Masked,
+    pub(crate) first_us: i64,
+    pub(crate) last_us: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -451,6 +451,9 @@ impl Run<'_> {
                 .into_event(),
             );
         }
+        for denied in self.program_warnings.take_denials(&events) {
+            events.emit(self.clock.now(), RunEvent::Denied(denied).into_event());
+        }
         self.close(&events, loaded.as_ref().err());
         drop(events);
         let pending = intake.finish();

@@ -3,6 +3,7 @@
 
 mod applications;
 mod cluster;
+mod denials;
 mod groups;
 mod lease;
 mod load;

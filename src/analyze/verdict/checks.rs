@@ -32,6 +32,10 @@ pub(crate) const NOT_EXPOSED: ReasonCode = ReasonCode {
     name: "app_not_exposed",
     class: NotTested,
 };
+pub(crate) const NAMESPACE_DENIED: ReasonCode = ReasonCode {
+    name: "namespace_denied",
+    class: NotTested,
+};
 pub(crate) const NOT_AUDITED: ReasonCode = ReasonCode {
     name: "not_audited",
     class: NotCovered,
@@ -129,6 +133,11 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         "member_invalid_output",
         Invalid,
         Rule::Member(FailureKind::InvalidOutput),
+    ),
+    (
+        NAMESPACE_DENIED.name,
+        NAMESPACE_DENIED.class,
+        Rule::Replacement,
     ),
     (
         "app_never_connected",
@@ -384,6 +393,8 @@ pub(super) enum Rule {
     DoneStep(fn(&Evidence<'_>, &StepRecord) -> Vec<String>),
     /// It explains an application's own verdict. The run has another reason for the same fact.
     OfAppOnly,
+    /// It takes the place of the reasons that other checks have found.
+    Replacement,
     Expectation(fn(&ExpectationFinding) -> Vec<String>),
 }
 

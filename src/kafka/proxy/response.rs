@@ -362,8 +362,9 @@ impl Rewrite<'_, '_> {
                 let Some(offered) = Namespace::versions(api.api_key) else {
                     return false;
                 };
+                api.min_version = api.min_version.max(*offered.start());
                 api.max_version = api.max_version.min(*offered.end());
-                offered.contains(&api.max_version)
+                true
             });
             self.is_changed = true;
         }

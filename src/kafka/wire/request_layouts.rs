@@ -255,7 +255,11 @@ const NEW_TOPICS: &[Field] = &[
 ];
 
 /// Each of the next four ends with its timeout, and two with `validate only`.
-const CREATE_TOPICS: &[Field] = &[since(0, Array(&Struct(NEW_TOPICS))), since(0, Fixed(5))];
+const CREATE_TOPICS: &[Field] = &[
+    since(0, Array(&Struct(NEW_TOPICS))),
+    since(0, Fixed(4)),
+    since(1, Fixed(1)),
+];
 
 const DELETE_TOPICS: &[Field] = &[
     since(6, Array(&Struct(&[since(6, Name), since(6, TopicId)]))),

@@ -9,7 +9,7 @@ use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::incident::model::WholeOutages;
 use crate::analyze::labels::Labelled;
 use crate::analyze::problems::{Kind, Problem, harmed_records};
-use crate::analyze::verdict::{Class, Damage, app_setup_case};
+use crate::analyze::verdict::{Class, Damage, NAMESPACE_DENIED, app_setup_case};
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
 
@@ -284,6 +284,12 @@ impl App {
             .with(|class| class.is_proven(&all) && !is_shown(class))
     }
 
+    /// The reasons that say that the namespace has stopped it.
+    fn denials(&self) -> impl Iterator<Item = &str> {
+        let reasons = self.reasons.with(|_| true).into_iter();
+        reasons.filter_map(|(code, text)| (code == NAMESPACE_DENIED.name).then_some(text))
+    }
+
     pub(super) fn first_reason(&self) -> Option<&str> {
         self.reasons.reasons.first().map(String::as_str)
     }
@@ -313,16 +319,19 @@ impl RunFile {
 
     /// The crashes of the instances that the application was started with, and those of an instance
     /// that the suite added. The second kind says nothing about Kafka: two instances on one machine
-    /// often need the same port or directory.
+    /// often need the same port or directory. A crash that the namespace has caused is neither.
     pub(super) fn crashes<'a>(&self, app: &'a App) -> (Vec<&'a Exit>, Vec<&'a Exit>) {
         let count = self
             .groups
             .iter()
             .find(|group| group.name == app.name)
             .map_or(u32::MAX, |group| group.producers);
+        let is_excused = app.denials().next().is_some();
+        let has_crashed = |class| class == Class::Damage(Damage::Crash);
+        let is_blamed = !is_excused || !app.reasons.with(has_crashed).is_empty();
         app.exits
             .iter()
-            .filter(|exit| exit.is_crash)
+            .filter(|exit| exit.is_crash && is_blamed)
             .partition(|exit| exit.instance < count)
     }
 
@@ -359,6 +368,11 @@ impl RunFile {
             .flat_map(|check| &check.reasons)
             .map(String::as_str)
             .collect();
+        for denial in app.denials() {
+            if !own.contains(&denial) {
+                own.push(denial);
+            }
+        }
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use kafka_protocol::messages::*;
 
 use super::denial::{self, Respond};
+use crate::kafka::wire::names::STREAMS_GROUP_HEARTBEAT;
 
 pub(super) enum Access {
     Forwarded(Names, Response),
@@ -47,6 +48,11 @@ pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
     const OWN: Access = Access::Forwarded(Names::Own, Response::Unchanged);
     const RENAMED: Access = Access::Forwarded(Names::Own, Response::Renamed);
     const FILTERED: Access = Access::Forwarded(Names::Own, Response::Filtered);
+    // A client of streams groups has no other protocol to fall back to. If the API were not
+    // offered, the client would fail without a request that shows why.
+    if api == STREAMS_GROUP_HEARTBEAT {
+        return Some((0..=0, Access::Denied(denial::streams_group_heartbeat)));
+    }
     Some(match ApiKey::try_from(api).ok()? {
         // A client may try any version.
         ApiKey::ApiVersions => (0..=i16::MAX, PLAIN),
@@ -81,7 +87,7 @@ pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
         ApiKey::DescribeGroups => (0..=6, RENAMED),
         ApiKey::ConsumerGroupDescribe => (0..=1, RENAMED),
         ApiKey::DeleteGroups => (0..=2, RENAMED),
-        ApiKey::CreateTopics => (1..=7, RENAMED),
+        ApiKey::CreateTopics => (0..=7, RENAMED),
         ApiKey::DeleteTopics => (0..=6, RENAMED),
         ApiKey::DeleteRecords => (0..=2, RENAMED),
         ApiKey::CreatePartitions => (0..=3, RENAMED),
@@ -95,7 +101,8 @@ pub(super) fn entry(api: i16) -> Option<(RangeInclusive<i16>, Access)> {
             0..=0,
             failed!(DescribeUserScramCredentialsResponse, CLUSTER),
         ),
-        ApiKey::DescribeLogDirs => (3..=4, failed!(DescribeLogDirsResponse, CLUSTER)),
+        // Before version 3, a broker also denies it with an empty response.
+        ApiKey::DescribeLogDirs => (1..=4, failed!(DescribeLogDirsResponse, CLUSTER)),
         ApiKey::DescribeQuorum => (0..=2, failed!(DescribeQuorumResponse, CLUSTER)),
         ApiKey::ListConfigResources => (0..=1, failed!(ListConfigResourcesResponse, CLUSTER)),
         ApiKey::ListTransactions => (0..=2, failed!(ListTransactionsResponse, CLUSTER)),

@@ -1,14 +1,14 @@
 //! The responses to denied requests, most with an error for each element. Each returns `None` if
 //! the request is invalid.
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
 
 use crate::kafka::proxy::request::Header;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::field_reader::FieldReader;
-use crate::kafka::wire::frame::encode_response;
+use crate::kafka::wire::frame::{encode_response, with_length};
 
 pub(super) const TOPIC: i16 = ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;
 pub(super) const GROUP: i16 = ErrorCode::GROUP_AUTHORIZATION_FAILED.0;
@@ -265,4 +265,24 @@ pub(super) fn describe_share_group_offsets(
         header,
         &DescribeShareGroupOffsetsResponse::default().with_groups(groups),
     )
+}
+
+/// The codec lacks this API, so version 0 of its response is written field by field.
+pub(super) fn streams_group_heartbeat(header: &Header, _: &mut FieldReader) -> Option<Bytes> {
+    let mut response = Vec::new();
+    response.put_i32(header.correlation_id);
+    // The header's tagged fields, and the throttle time.
+    response.put_bytes(0, 5);
+    response.put_i16(GROUP);
+    let message = super::DENIED_MESSAGE.as_bytes();
+    crate::varint::encode(message.len() as u64 + 1, |byte| response.push(byte));
+    response.put_slice(message);
+    // An empty member ID. Then its epoch, two intervals and the acceptable lag.
+    response.put_u8(1);
+    response.put_bytes(0, 16);
+    // An empty list of statuses. Then three null lists of tasks, the epoch of the endpoints, a null
+    // list of them, and the tagged fields.
+    response.put_u8(1);
+    response.put_bytes(0, 9);
+    Some(with_length(&response))
 }

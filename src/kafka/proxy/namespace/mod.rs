@@ -32,7 +32,7 @@ use super::model::{Call, ProxyOwner};
 use super::request::Header;
 use crate::ids::TopicName;
 use crate::kafka::wire::field_reader::FieldReader;
-use crate::kafka::wire::names::api_name;
+use crate::kafka::wire::names::{STREAMS_GROUP_HEARTBEAT, api_name};
 use crate::kafka::wire::validate::{FieldKind, Span, is_flexible, request_spans, response_spans};
 use crate::ordering::Tree;
 
@@ -44,6 +44,9 @@ const INTERNAL: [&str; 5] = [
     "__share_group_state",
     "__transaction_state",
 ];
+
+/// Kafka's limit.
+const TOPIC_NAME_BYTES_MAX: usize = 249;
 
 /// Types of configuration resources.
 const TOPIC: u8 = 2;
@@ -164,18 +167,24 @@ impl Namespace {
     pub(super) fn request(&self, frame: Bytes, header: &Header) -> Result<Admission, String> {
         let Header { api, version, .. } = *header;
         let entry = apis::entry(api).filter(|(versions, _)| versions.contains(&version));
-        let Some((key, (_, access))) = ApiKey::try_from(api).ok().zip(entry) else {
+        let Some((_, access)) = entry else {
             self.owner.denied(&Denial::OutsideNamespace(format!(
                 "version {version} of {}",
                 api_name(api)
             )));
             return Err("the proxy does not offer it in a namespace".to_owned());
         };
+        let key = ApiKey::try_from(api).ok();
         match access {
             Access::Denied(respond) => {
-                self.owner
-                    .denied(&Denial::OutsideNamespace(api_name(api).to_string()));
-                let body = FieldReader::new(header.rest.clone(), is_flexible(key, version));
+                let mut what = api_name(api);
+                if api == STREAMS_GROUP_HEARTBEAT {
+                    what += ", the protocol of streams groups (KIP-1071)";
+                }
+                self.owner.denied(&Denial::OutsideNamespace(what));
+                // An API that is newer than the codec has only flexible versions.
+                let is_flexible = key.is_none_or(|key| is_flexible(key, version));
+                let body = FieldReader::new(header.rest.clone(), is_flexible);
                 body.and_then(|mut body| respond(header, &mut body))
                     .map(Admission::Respond)
                     .ok_or_else(|| "it is truncated".to_owned())
@@ -184,6 +193,7 @@ impl Namespace {
                 Ok(Admission::Forward(frame, Placeholders::default()))
             }
             Access::Forwarded(Names::Own, _) => {
+                let key = key.ok_or("the proxy cannot decode it")?;
                 let (frame, placeholders) = self.confined(&frame, key, version)?;
                 match denial::of_whole_request(key, header).filter(|_| !placeholders.is_empty()) {
                     Some(response) => Ok(Admission::Respond(response)),
@@ -282,7 +292,20 @@ impl Namespace {
                     Some(internal) => {
                         deny(&format!("the internal topic {internal}"), denial::TOPIC)
                     }
-                    None => self.decide_if_existing(api, value).unwrap_or_else(own),
+                    None => match self.decide_if_existing(api, value).unwrap_or_else(own) {
+                        // The broker would call a valid name invalid.
+                        Decision::Rename(name)
+                            if (value.len()..name.len()).contains(&TOPIC_NAME_BYTES_MAX) =>
+                        {
+                            let topic = format!(
+                                "a topic whose name of {} characters exceeds Kafka's limit of \
+                                 {TOPIC_NAME_BYTES_MAX} with the run's prefix",
+                                value.len()
+                            );
+                            deny(&topic, denial::TOPIC)
+                        }
+                        decision => decision,
+                    },
                 }
             }
             (FieldKind::Group | FieldKind::TransactionalId, _) | (FieldKind::Resource, GROUP) => {

@@ -182,6 +182,12 @@ fn a_null_name_stays_an_internal_one_is_replaced_and_a_pattern_keeps_its_alterna
         ("^orders.*", "t7-(?:(?:)orders.*)"),
         (r"(^a)|(\Ab)", "t7-(?:((?:)a)|((?:)b))"),
         (r"[^a]\^", r"t7-(?:[^a]\^)"),
+        (r"ord[\w-.]+", r"t7-(?:ord[\w\-.]+)"),
+        (r"[[:alpha:]-_\p{L}-]", r"t7-(?:[[:alpha:]\-_\p{L}\-])"),
+        ("[]a-c-e&&]", r"t7-(?:[\]a-c\-e\&\&])"),
+        (r"a{2,}b{,3}\x{4A}", r"t7-(?:a{2,}b\{,3}\x{4A})"),
+        // A broker ends the class at the first bracket, so the parenthesis would close the group.
+        ("[[a])|(.*]", "t7-(denied-0"),
     ] {
         let request = ConsumerGroupHeartbeatRequest::default()
             .with_subscribed_topic_regex(Some(name(pattern)));
@@ -470,7 +476,10 @@ fn a_denied_api_gets_an_error_and_a_later_one_is_not_offered() {
     let frame = connection.exchange(3, &ApiVersionsRequest::request(3), &response);
     assert_eq!(
         decoded::<ApiVersionsRequest>(&frame, 3).api_keys,
-        [offer(12).with_max_version(4), offer(30).with_max_version(3)]
+        [
+            offer(12).with_max_version(4),
+            offer(30).with_min_version(1).with_max_version(3)
+        ]
     );
     let frame = connection.exchange(
         3,
@@ -499,6 +508,88 @@ fn a_denied_api_gets_an_error_and_a_later_one_is_not_offered() {
             "version 5 of Heartbeat"
         ]
     );
+}
+
+#[test]
+fn no_version_is_offered_that_would_close_the_connection() {
+    let all = (0..100).map(|api| ApiVersion::default().with_api_key(api).with_max_version(99));
+    let response = ApiVersionsResponse::default().with_api_keys(all.collect());
+    let frame = connection().exchange(3, &ApiVersionsRequest::request(3), &response);
+    let offers = decoded::<ApiVersionsRequest>(&frame, 3).api_keys;
+    for offer in &offers {
+        let accepted = Namespace::versions(offer.api_key).unwrap();
+        assert!(
+            accepted.contains(&offer.min_version) && accepted.contains(&offer.max_version),
+            "{offer:?}"
+        );
+    }
+    let lowest = |api| {
+        let offer = offers.iter().find(|offer| offer.api_key == api).unwrap();
+        offer.min_version
+    };
+    // Produce, Fetch, CreateTopics, DescribeLogDirs and StreamsGroupHeartbeat.
+    assert_eq!([0, 1, 19, 35, 88].map(lowest), [0, 4, 0, 1, 0]);
+}
+
+/// kafka-go sends it, and the codec lacks it.
+#[test]
+fn version_0_of_create_topics_is_renamed() {
+    let text = |text: &str| [&[0, text.len() as u8], text.as_bytes()].concat();
+    let request = |topic| {
+        let header_and_count = [0, 19, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 1];
+        // The numbers of partitions, replicas, assignments and properties, and the timeout.
+        let rest = [0, 0, 0, 3, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 99];
+        with_length(&[&header_and_count[..], &text(topic), &rest].concat())
+    };
+    let response =
+        |topic| with_length(&[&[0, 0, 0, 7, 0, 0, 0, 1][..], &text(topic), &[0, 36]].concat());
+    let mut connection = connection();
+    assert_eq!(
+        connection.send(&request("orders")).unwrap(),
+        Some(request("t7-orders"))
+    );
+    assert_eq!(
+        connection.receive(Some(response("t7-orders"))).unwrap(),
+        Some(response("orders"))
+    );
+}
+
+#[test]
+fn a_streams_group_is_denied_with_an_error_and_never_reaches_the_broker() {
+    let (mut connection, owner) = owned();
+    let request = with_length(&[0, 88, 0, 0, 0, 0, 0, 7, 0, 0, 0, 2, b'g']);
+    assert_eq!(connection.send(&request).unwrap(), None);
+    let response = connection.receive(None).unwrap().unwrap();
+    // The correlation ID, no tagged fields, no throttle time, and GROUP_AUTHORIZATION_FAILED.
+    assert_eq!(response[4..15], [0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 30]);
+    // After the message come five integers, a string, five lists and the tagged fields.
+    assert_eq!(response.len(), 15 + usize::from(response[15]) + 5 * 4 + 7);
+    assert_eq!(
+        *owner.0.lock().unwrap(),
+        ["StreamsGroupHeartbeat, the protocol of streams groups (KIP-1071)"]
+    );
+}
+
+#[test]
+fn a_topic_name_is_denied_if_only_the_prefix_makes_it_too_long() {
+    // Kafka's limit is 249, and the prefix has 3 characters.
+    for (length, is_denied) in [(246, false), (247, true), (249, true), (250, false)] {
+        let (mut connection, owner) = owned();
+        let topic =
+            create_topics_request::CreatableTopic::default().with_name(name(&"a".repeat(length)));
+        let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+        let response = echoed(&mut connection, 7, &request, |request| {
+            let result = create_topics_response::CreatableTopicResult::default()
+                .with_name(request.topics[0].name.clone());
+            CreateTopicsResponse::default().with_topics(vec![result])
+        });
+        let topic = &response.topics[0];
+        assert_eq!(
+            (topic.name.len(), topic.error_code),
+            (length, if is_denied { 29 } else { 0 })
+        );
+        assert_eq!(owner.0.lock().unwrap().len(), usize::from(is_denied));
+    }
 }
 
 #[test]
