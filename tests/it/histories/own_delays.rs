@@ -179,3 +179,13 @@ fn the_summary_shows_what_the_client_did_and_no_advice_that_cannot_help() {
         );
     }
 }
+
+#[test]
+fn a_wait_on_its_own_retry_topic_names_the_key_that_allows_it() {
+    // The service pauses `orders-retry` for 8 s before each record. It ran on an existing cluster.
+    let hint = r#"add `ignore-topics = ["orders-retry"]` to its [[apps]]"#;
+    let printed = summary("retry-topic", &[]);
+    assert!(printed.contains(hint), "{printed}");
+    // This program pauses its only input.
+    assert!(!summary("paused-after-rebalance", &[]).contains("ignore-topics"));
+}
