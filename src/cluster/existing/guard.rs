@@ -330,6 +330,7 @@ mod tests {
     async fn the_only_broker_may_go_offline_but_not_lose_the_users_data() {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().log_dirs_version = Some(4);
+        state.lock().unwrap().has_log_dir = true;
         let endpoint = &fixtures::endpoint(vec![broker.host_port()]);
         for (topic, loses_data, is_refused) in [
             ("orders", true, true),

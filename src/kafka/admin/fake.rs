@@ -86,9 +86,10 @@ pub(crate) struct FakeState {
     pub(crate) required_factor: Option<i16>,
     pub(crate) ignores_validate_only: bool,
     pub(crate) is_deletion_disabled: bool,
-    /// The highest version of DescribeLogDirs, whose response is always empty. `None`: it is not
+    /// The highest version of DescribeLogDirs, whose response lists no replicas. `None`: it is not
     /// supported.
     pub(crate) log_dirs_version: Option<i16>,
+    pub(crate) has_log_dir: bool,
     pub(crate) api_versions_max: i16,
     pub(crate) connections: usize,
     /// Client id, API key and version of each request.
@@ -208,7 +209,10 @@ fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
             call.respond(|request| describe_topic_partitions(request, state))
         }
         ApiKey::CreateTopics => call.respond(|request| create_topics(id, request, state)),
-        ApiKey::DescribeLogDirs => call.reply(&DescribeLogDirsResponse::default()),
+        ApiKey::DescribeLogDirs => {
+            let directories = Vec::from_iter(state.has_log_dir.then(Default::default));
+            call.reply(&DescribeLogDirsResponse::default().with_results(directories))
+        }
         ApiKey::DeleteTopics => call.respond(|request| delete_topics(request, state)),
         ApiKey::CreatePartitions => call.respond(|request| create_partitions(request, state)),
         ApiKey::ElectLeaders => call.respond(|request| changes::elect_leaders(request, state)),
