@@ -14,7 +14,7 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::Admin;
 use crate::model::ClusterConfig;
 use crate::record::error::RecordError;
-use crate::record::files::replace;
+use crate::record::files::{TableWriter, replace};
 
 pub(super) const REQUESTS: &str = "requests.csv";
 
@@ -101,7 +101,7 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
         path: path.to_path_buf(),
         source,
     };
-    let mut table = csv::Writer::from_writer(Vec::new());
+    let mut table = TableWriter::new(Vec::new());
     table.write_record(COLUMNS).map_err(csv_error)?;
     for (node, requests) in counts {
         for ((client, request), count) in requests
@@ -113,9 +113,7 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
                 .map_err(csv_error)?;
         }
     }
-    let content = table
-        .into_inner()
-        .map_err(|error| RecordError::io("write", path)(error.into_error()))?;
+    let content = table.into_inner().map_err(RecordError::io("write", path))?;
     replace(path, &content)?;
     Ok(true)
 }

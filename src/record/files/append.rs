@@ -3,13 +3,14 @@
 use std::fs::File;
 use std::path::PathBuf;
 
+use super::TableWriter;
 use crate::record::error::{RecordError, Result};
 
 #[derive(Debug)]
 pub(super) struct CsvFile {
     path: PathBuf,
     columns: &'static str,
-    writer: Option<csv::Writer<File>>,
+    writer: Option<TableWriter<File>>,
 }
 
 impl CsvFile {
@@ -29,7 +30,7 @@ impl CsvFile {
     }
 
     fn open(&mut self) -> Result<()> {
-        self.writer = Some(csv::Writer::from_writer(
+        self.writer = Some(TableWriter::new(
             File::create(&self.path).map_err(RecordError::io("create", &self.path))?,
         ));
         self.row(self.columns.split(','))?;
@@ -53,7 +54,7 @@ impl CsvFile {
     pub(super) fn flush(&mut self) -> Result<()> {
         self.writer
             .as_mut()
-            .map_or(Ok(()), csv::Writer::flush)
+            .map_or(Ok(()), TableWriter::flush)
             .map_err(RecordError::io("write", &self.path))
     }
 }

@@ -19,6 +19,7 @@ mod replace;
 mod requesters;
 mod seconds;
 mod steps;
+mod table;
 
 pub(crate) use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
 pub(crate) use hlog::{Interval, IntervalLog};
@@ -28,6 +29,7 @@ pub(crate) use recovery::write_recovery_rows;
 pub(crate) use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
 pub(crate) use replace::replace_table;
+pub(crate) use table::TableWriter;
 
 use self::append::CsvFile;
 use self::replace::ReplacedTable;

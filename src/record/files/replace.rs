@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::TableWriter;
 use crate::files::{self, WriteMode};
 use crate::record::error::{RecordError, Result};
 
@@ -22,14 +23,12 @@ pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
         path: path.to_path_buf(),
         source,
     };
-    let mut table = csv::Writer::from_writer(Vec::new());
+    let mut table = TableWriter::new(Vec::new());
     table.write_record(columns.split(',')).map_err(csv_error)?;
     for row in rows {
         table.write_record(row).map_err(csv_error)?;
     }
-    let content = table
-        .into_inner()
-        .map_err(|e| RecordError::io("write", path)(e.into_error()))?;
+    let content = table.into_inner().map_err(RecordError::io("write", path))?;
     replace(path, &content)
 }
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use csv::{Result, Writer};
+use csv::Result;
 
 use crate::analyze::compare::results::{
     ComparisonFindings, Interval, Judgement, MetricFinding, VariantFinding,
@@ -15,7 +15,7 @@ use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
 use crate::judge::cause::code;
 use crate::ordering::{CollectTree, Order};
-use crate::record::files::cell;
+use crate::record::files::{TableWriter, cell};
 
 /// `compare.csv`: statistics over each variant's runs.
 ///
@@ -245,8 +245,8 @@ fn with_header(
     keys: &[String],
     trailing: &str,
     metrics: &[&MetricName],
-) -> Result<Writer<Vec<u8>>> {
-    let mut table = Writer::from_writer(Vec::new());
+) -> Result<TableWriter<Vec<u8>>> {
+    let mut table = TableWriter::new(Vec::new());
     let named = leading
         .split(',')
         .chain(keys.iter().map(String::as_str))
@@ -259,9 +259,7 @@ fn with_header(
     Ok(table)
 }
 
-fn into_text(table: Writer<Vec<u8>>) -> Result<String> {
-    let bytes = table
-        .into_inner()
-        .map_err(|error| csv::Error::from(error.into_error()))?;
+fn into_text(table: TableWriter<Vec<u8>>) -> Result<String> {
+    let bytes = table.into_inner()?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

@@ -640,6 +640,26 @@ fn many_variants_differences_and_warnings_fit_the_screen() {
 }
 
 #[test]
+fn varied_values_stay_text_in_every_csv_file() {
+    let mut variants = variants(3);
+    variants[1].name = "=1+1".to_owned();
+    variants[1].settings[0].1 = "@SUM(A1)".to_owned();
+    let findings = compare(&variants, Options::default());
+    for table in [
+        csv::compare_csv(&findings),
+        csv::differences_csv(&findings),
+        csv::runs_csv(&variants),
+    ] {
+        let table = table.unwrap();
+        assert!(
+            table.contains(",'=1+1,") && table.contains(",'@SUM(A1),"),
+            "{table}"
+        );
+        assert!(!table.contains(",=") && !table.contains(",@"), "{table}");
+    }
+}
+
+#[test]
 fn names_stay_text_in_markdown() {
     let mut variants = variants(8);
     variants[1].name = "<b>|\n[x](y)".to_owned();

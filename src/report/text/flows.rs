@@ -93,15 +93,6 @@ pub(crate) fn findings(findings: &Findings) -> Titled {
     Titled::new("Findings of flows", table)
 }
 
-/// A spreadsheet would run a cell that begins like a formula.
-fn as_text(cell: String) -> String {
-    if cell.trim_start().starts_with(['=', '+', '-', '@']) {
-        format!("'{cell}")
-    } else {
-        cell
-    }
-}
-
 pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
     let cells = |(
         flow,
@@ -111,14 +102,14 @@ pub(crate) fn write_csv(folder: &Path, findings: &Findings) -> Result<()> {
     ): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [
-            as_text(flow.name.clone()),
+            flow.name.clone(),
             records.kind.label().replace([' ', '-'], "_"),
             records.count.to_string(),
             cell(records.first_ms),
             cell(records.last_ms),
             cell(*incident),
-            as_text(cell(example.and_then(|example| example.id.as_ref()))),
-            as_text(cell(example.map(|example| &example.place))),
+            cell(example.and_then(|example| example.id.as_ref())),
+            cell(example.map(|example| &example.place)),
         ]
     };
     replace_table(
