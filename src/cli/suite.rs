@@ -16,6 +16,7 @@ use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::PlanError;
+use crate::plan::command::ENV_MARK;
 use crate::plan::suite::{AppsFile, Options, build, why_without_isolation};
 use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
@@ -238,7 +239,13 @@ async fn measure(
         ..options
     };
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
-    write_file(&path, &mask_plan(&checked.plan.source.text))?;
+    let mut stored = mask_plan(&checked.plan.source.text);
+    if let Some(apps) = &arguments.apps
+        && stored != checked.plan.source.text
+    {
+        stored += &format!("\n{ENV_MARK}{}\n", path_from(folder, apps)?);
+    }
+    write_file(&path, &stored)?;
     let mut runs = Vec::new();
     let series = Series::with_signals(globals.screen(arguments.quiet, &clock), &clock)?;
     // The command was typed by the user, or `--apps` has already required `--allow-exec`.

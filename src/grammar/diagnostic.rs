@@ -28,7 +28,7 @@ pub struct Problems {
 
 impl Problems {
     pub(crate) fn new(path: &str, text: &str, mut list: Vec<Problem>) -> Self {
-        let masked = secret::mask_plan(text);
+        let masked = secret::mask_in_place(text);
         for problem in &mut list {
             if let Some((source, shown)) = text
                 .get(problem.span.clone())

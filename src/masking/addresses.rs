@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::pattern::Pattern;
 
-/// A word with `@` before a host.
-static ADDRESS: Pattern = Pattern::new(r#"[^\s"`]+ @ [\w\[/(] [^\s"`]*"#);
+/// A word with `@` before a host, or before a placeholder for one.
+static ADDRESS: Pattern = Pattern::new(r#"[^\s"`]+ @ [\w\[/({$] [^\s"`]*"#);
 
 /// A principal, or an email address after its role.
 static RECIPIENT: Pattern = Pattern::new(r"(?i) (?: user | mailto | mail | sip | \b to | from ) $");

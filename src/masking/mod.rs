@@ -32,6 +32,7 @@ use self::escapes::Unescaped;
 use self::forms::Scanner;
 pub(crate) use self::gaps::Skipped;
 use self::options::Options;
+pub(crate) use self::words::is_placeholder;
 use crate::ordering::Order;
 
 /// Replaces a value whose length need not be preserved.
@@ -43,6 +44,9 @@ pub(crate) const LOG_MODE: u32 = 0o600;
 
 /// A shorter value is masked only where it is a whole word.
 const VALUE_BYTES_MIN: usize = 4;
+
+/// A shorter value of a variable such as `PARTITION_KEY` is more likely the name of a field.
+const KEY_BYTES_MIN: usize = 10;
 
 /// The default passwords of common servers are no secrets, and logs have the same words as the
 /// names of hosts and users.
@@ -229,15 +233,26 @@ fn secrets_in(text: &str) -> Vec<Range<usize>> {
     merged([of_form(text), in_escapes(text, of_form)].concat())
 }
 
+/// Where a line has secrets that need no name, in order: passwords in addresses, and tokens with a
+/// known format.
+pub(crate) fn unnamed_secrets_in(line: &str) -> Vec<Range<usize>> {
+    let mut ranges = Vec::new();
+    addresses::scan(line, &mut ranges);
+    keys::scan_tokens(line, &mut ranges);
+    merged(ranges)
+}
+
 /// The secrets in variables or properties.
 pub(crate) fn secrets_of<'a>(
     variables: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) -> Vec<String> {
     let mut all = Vec::new();
     for (name, value) in variables {
-        if value.len() >= VALUE_BYTES_MIN
-            && names::kind_of(name).is_some_and(|kind| !prose::is_harmless(name, kind, value))
-        {
+        let is_secret = match names::kind_of_setting(name) {
+            Some(kind) => value.len() >= VALUE_BYTES_MIN && !prose::is_harmless(name, kind, value),
+            None => value.len() >= KEY_BYTES_MIN && names::may_be_secret(name),
+        };
+        if is_secret {
             all.push(value.to_owned());
         }
         all.extend(

@@ -1,4 +1,4 @@
-//! The names under which programs keep secrets.
+//! The names under which programs keep secrets. Plans, Compose files and logs all use these tables.
 
 use std::ops::Range;
 
@@ -103,6 +103,58 @@ const SUFFIXES: [&str; 14] = [
     "prod",
     "dev",
 ];
+
+/// Parts of the names of Kafka's own secret properties.
+const KAFKA_SECRETS: [&str; 6] = [
+    "jaas.config",
+    "password",
+    "passphrase",
+    "keystore.key",
+    "client.secret",
+    ".key.pem",
+];
+
+/// These only locate a secret, or switch a feature on.
+const OTHER_ENDINGS: [&str; 4] = [
+    "password.env",
+    "password.file",
+    "ssl.client.auth",
+    "unsecure.jwt",
+];
+
+/// Whether a Kafka property of this name holds a secret that a plan must never set.
+pub(crate) fn holds_secret(property: &str) -> bool {
+    let name = property.to_ascii_lowercase();
+    KAFKA_SECRETS.iter().any(|part| name.contains(part))
+}
+
+/// Whether the value of this variable, property, option or dotted key is a secret.
+pub(crate) fn is_secret(name: &str) -> bool {
+    kind_of_setting(name).is_some()
+}
+
+/// Like [`kind_of`], for what is known to be the name of a setting, and so no word of a message. It
+/// can have a typo, or more words after `password`.
+pub(super) fn kind_of_setting(name: &str) -> Option<Kind> {
+    let dotted = if name.contains("KAFKA_") {
+        &name.replace('_', ".").to_ascii_lowercase()
+    } else {
+        name
+    };
+    if OTHER_ENDINGS.iter().any(|ending| dotted.ends_with(ending)) {
+        return None;
+    }
+    kind_of(name)
+        .or_else(|| (has_secret_ending(name) || holds_secret(dotted)).then_some(Kind::Password))
+}
+
+/// Whether a variable of this name often holds a secret, as `STRIPE_KEY` does, but not always, as
+/// `PARTITION_KEY` does not.
+pub(super) fn may_be_secret(variable: &str) -> bool {
+    ["_KEY", "_DSN", "_SALT"]
+        .iter()
+        .any(|ending| variable.ends_with(ending))
+}
 
 /// In lower case, and without separators.
 pub(super) fn letters(name: &str) -> String {
@@ -211,6 +263,24 @@ pub(super) fn find(line: &str, mut at: usize, is_in_login_module: bool) -> Optio
         }
     }
     None
+}
+
+#[test]
+fn a_name_that_is_secret_in_a_log_is_secret_in_a_plan() {
+    for (name, _) in ENDINGS.iter().chain(&LAST_WORDS) {
+        assert!(is_secret(&format!("db_{name}")), "{name}");
+    }
+    for name in ["SECRET_KEY_BASE", "DB_PASSWORD_ADMIN", "ssl.key.pasword"] {
+        assert!(is_secret(name), "{name}");
+    }
+    for name in [
+        "ssl.client.auth",
+        "KAFKA_SSL_CLIENT_AUTH",
+        "password.env",
+        "record.key",
+    ] {
+        assert!(!is_secret(name), "{name}");
+    }
 }
 
 #[test]

@@ -73,7 +73,7 @@ static GENERATED: Pattern = Pattern::new(
     r"[A-Za-z] \d+ [A-Za-z] | [A-Za-z]{3} \d{3} | \d{2} [A-Za-z]{2} | \d{8} | ^ [^/]{11,} \d | [a-z]{14} | [A-Z]{14} | [A-Z]{3} [a-z]+ [A-Z]{2}",
 );
 
-pub(super) fn is_placeholder(word: &str) -> bool {
+pub(crate) fn is_placeholder(word: &str) -> bool {
     let bare = word.trim_matches([
         '*', '.', ',', ';', ':', '[', ']', '<', '>', '(', ')', '{', '}', '"', '\'', ' ',
     ]);

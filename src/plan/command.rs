@@ -90,6 +90,9 @@ pub(crate) fn origin(plan: &Scenario) -> Origin {
 /// Starts the comment that records one `--set`.
 pub(crate) const SET_MARK: &str = "# From --set: ";
 
+/// Starts the comment of a suite's plan that names the file of `--apps`, relative to that plan.
+pub(crate) const ENV_MARK: &str = "# The masked variables are read from ";
+
 /// Marks the tables of `--create-topic`.
 pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 

@@ -131,7 +131,22 @@ pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
     // A comparison resumes by the hash of this text, so it keeps its byte order mark.
     let text = String::from_utf8(bytes)
         .map_err(|_| unreadable(io::Error::other("it is not valid UTF-8; save it as UTF-8")))?;
-    Ok(secret::mask_comments(&text))
+    Ok(with_variables(path, secret::mask_comments(&text)))
+}
+
+/// Gives a suite's stored plan the values of `env` in its file of `--apps`. A run rejects any that
+/// stay masked, so that file need not exist for the plan to be checked or shown.
+fn with_variables(path: &Path, text: String) -> String {
+    let source = text
+        .lines()
+        .find_map(|line| line.strip_prefix(command::ENV_MARK))
+        .map(|name| path.parent().unwrap_or(Path::new("")).join(name))
+        .filter(|source| source.is_file())
+        .and_then(|source| read_text(&source).ok());
+    match source {
+        Some(source) => secret::restore_env(&text, &source),
+        None => text,
+    }
 }
 
 /// A file that becomes part of a plan, without its byte order mark.

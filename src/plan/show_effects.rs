@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::model::secret::{mask_command, mask_properties};
+use crate::model::secret::{mask_command, mask_env};
 use crate::model::{FlowsAndCommands, HelperRole, Program, Readiness};
 
 pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
@@ -11,9 +11,7 @@ pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
         (!program.command.is_empty())
             .then(|| format!("  {label} {:?}", mask_command(&program.command))),
     );
-    lines.extend(
-        (!program.env.is_empty()).then(|| format!("  env {:?}", mask_properties(&program.env))),
-    );
+    lines.extend((!program.env.is_empty()).then(|| format!("  env {:?}", mask_env(&program.env))));
     lines.extend(
         program
             .directory

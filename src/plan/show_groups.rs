@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::show::properties;
 use crate::clock::millis;
 use crate::model::describe::join;
-use crate::model::secret::{describe_node_command, mask_command, mask_properties};
+use crate::model::secret::{describe_node_command, mask_command, mask_env, mask_properties};
 use crate::model::units::show_duration;
 use crate::model::{
     AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap,
@@ -155,7 +155,7 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         "count": app.count,
         "command": mask_command(&app.program.command),
         "image": app.image,
-        "env": mask_properties(&app.program.env),
+        "env": mask_env(&app.program.env),
         "start_within_ms": millis(app.start_within),
     });
     let compose = app.compose.as_ref().map(|of| {

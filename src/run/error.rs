@@ -23,6 +23,17 @@ pub enum RunError {
     /// A client lacks a property that would change the result.
     #[error("{0}")]
     Unsupported(String),
+    /// The plan is a copy of a stored one.
+    #[error(
+        "the variable {variable:?} of `{program}` is masked, because results do not store the \
+         values of `env`; write its value in the plan, or run the original plan"
+    )]
+    Masked {
+        /// The name of the application, flow, check or helper.
+        program: String,
+        /// The name of the variable.
+        variable: String,
+    },
     /// The plan's topics could not be created.
     #[error(transparent)]
     Topics(#[from] TopicsError),
@@ -117,7 +128,9 @@ impl RunError {
         match self {
             Self::Cluster(error) => error.is_request_fault(),
             Self::Engine(error) => error.is_plan_fault(),
-            Self::Unsupported(_) | Self::Record(RecordError::FolderInUse { .. }) => true,
+            Self::Unsupported(_)
+            | Self::Masked { .. }
+            | Self::Record(RecordError::FolderInUse { .. }) => true,
             _ => false,
         }
     }

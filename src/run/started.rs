@@ -8,6 +8,7 @@ use crate::analyze::expected;
 use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
+use crate::masking::MASK;
 use crate::plan::Scenario;
 use crate::properties::unsupported;
 use crate::record::course::{Criteria, RunEvent};
@@ -23,6 +24,7 @@ pub(super) fn workloads<'a>(
     if let Some(refusal) = unsupported::refusal(&plan.producers, &plan.consumers) {
         return Err(RunError::Unsupported(refusal));
     }
+    check_variables(plan)?;
     let mut workloads = Vec::new();
     for workload in workload::of(plan) {
         let workload = workload?;
@@ -36,6 +38,23 @@ pub(super) fn workloads<'a>(
             .chain(scope::traced(plan).1),
     );
     Ok(workloads)
+}
+
+/// Rejects a copy of a stored plan, whose programs would get asterisks as their settings.
+fn check_variables(plan: &Scenario) -> Result<(), RunError> {
+    let apps = plan
+        .apps
+        .iter()
+        .map(|app| (app.name.as_str(), &app.program));
+    for (name, program) in apps.chain(plan.effects.programs()) {
+        if let Some((variable, _)) = program.env.iter().find(|(_, value)| *value == MASK) {
+            return Err(RunError::Masked {
+                program: name.to_owned(),
+                variable: variable.clone(),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// The warnings of a run of this plan: properties without effect in an engine, and topics beyond

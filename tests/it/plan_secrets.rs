@@ -77,6 +77,8 @@ fn a_secret_cannot_be_varied() {
         "cluster.config.delegation.token.secret.key=made-up,made-up",
         "cluster.config={ 'sasl.jaas.config' = 'made-up' },{}",
         "cluster.security.password=made-up,",
+        "apps.a.env.REDIS_AUTH=made-up-1,made-up-2",
+        "apps.a.env.STRIPE made-up-1,made-up-2",
     ] {
         assert_masked(&variants(argument).unwrap_err().render(false));
     }
@@ -140,6 +142,54 @@ fn a_secret_in_a_comment_does_not_prevent_resuming() {
     let manifest = manifest(&plan::read_file(file.path()).unwrap().plan);
     assert_masked(&manifest.plan_text);
     assert_eq!(manifest.variants("stored".as_ref()).unwrap().len(), 1);
+}
+
+const ENV: &str = "\n[[apps]]\nname = 'a'\ncommand = ['true']\nenv = { STRIPE = 'made-up', MODE = 'x', \
+                   BROKERS = 'at-{bootstrap}' }\n";
+
+fn output_with_env(plan: &str, arguments: &[&str], code: i32) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("p.toml"), format!("{BASE}{plan}")).unwrap();
+    let mut command = chaos(arguments);
+    let output = command.arg("p.toml").current_dir(&folder).output().unwrap();
+    assert_eq!(
+        output.status.code(),
+        Some(code),
+        "{arguments:?}: {}",
+        text(&output)
+    );
+    text(&output)
+}
+
+#[test]
+fn only_a_variable_with_a_placeholder_is_shown() {
+    for arguments in [&["plan", "show"][..], &["plan", "show", "--json"]] {
+        let output = output_with_env(ENV, arguments, 0);
+        assert_masked(&output);
+        assert!(output.contains("at-{bootstrap}"), "{output}");
+    }
+    for mistake in ["MODE = []", "MODE = x"] {
+        let plan = ENV.replace("MODE = 'x'", mistake);
+        assert_masked(&output_with_env(&plan, &["plan", "check"], 2));
+    }
+}
+
+#[test]
+fn a_rejected_assignment_does_not_show_the_value_of_a_variable() {
+    for assignment in [
+        "apps.a.env.DB_PASSWORD made-up",
+        "apps.a.env.DB_PASSWORD:made-up",
+        "apps.a.env.DB_PASSWORD=made-up",
+        "apps.a.env.STRIPE made-up==",
+        "apps.typo.env.STRIPE=made-up",
+        "OTHER=made-up",
+    ] {
+        assert_masked(&output_with_env(
+            ENV,
+            &["run", "--dry-run", "--set", assignment],
+            2,
+        ));
+    }
 }
 
 fn manifest(plan: &plan::Scenario) -> Manifest {

@@ -94,7 +94,12 @@ fn the_comparisons_that_stored_runs_suggest_are_accepted() {
                 .unwrap();
             let run: Value = serde_json::from_str(&json).unwrap();
             let [path, plan] = ["plan_path", "plan_text"].map(|key| run[key].as_str().unwrap());
-            write_plan(working.path(), path, plan);
+            // The user's own file has the values of `env`, which a report masks.
+            write_plan(
+                working.path(),
+                path,
+                &plan.replace("\"********\"", "\"value\""),
+            );
             add_commands(&run, &mut commands);
         }
         assert_eq!(

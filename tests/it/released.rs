@@ -110,7 +110,11 @@ pub(crate) fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 /// Released notes that no longer apply, with their replacements.
-const REWORDED: [(&str, &str); 3] = [
+const REWORDED: [(&str, &str); 4] = [
+    (
+        "\"KAFKA_HEAP_OPTS\": \"-Xmx128m -XX:TieredStopAtLevel=1\"",
+        "\"KAFKA_HEAP_OPTS\": \"********\"",
+    ),
     (" An idle application is not stalled.", ""),
     (
         "records that were written without an acknowledgement",

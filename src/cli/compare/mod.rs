@@ -360,34 +360,36 @@ async fn resume(
     .await
 }
 
-/// Node commands are not stored. They are read again from `--node-map`, from the one that the
-/// comparison began with, or from its plan's file.
+/// The values of `env` and the node commands are not stored. They are read again from the plan's
+/// file, from `--node-map`, or from the node map that the comparison began with.
 fn stored_variants(
     manifest: &Manifest,
     folder: &Path,
     arguments: &Arguments,
 ) -> Result<Vec<Variant>, CompareError> {
-    let existing = plan::read(&manifest.plan_path, &manifest.plan_text)
+    let options = plan::read(&manifest.plan_path, &manifest.plan_text)
         .ok()
-        .and_then(|read| read.plan.existing);
-    let Some(existing) = existing else {
-        return manifest.variants(folder);
-    };
-    let first_map = existing
-        .options
+        .and_then(|read| read.plan.existing)
+        .map(|existing| existing.options)
+        .unwrap_or_default();
+    let first_map = options
         .iter()
         .skip_while(|option| *option != "--node-map")
         .nth(1);
-    let files = arguments.cluster.node_map().into_iter().chain(
-        first_map
-            .into_iter()
-            .chain([&manifest.plan_path])
-            .map(Path::new),
-    );
-    // If none has them, the error says that the plan is masked.
-    manifest
-        .with_node_commands(files.filter_map(|file| plan::read_text(file).ok()))
-        .variants(folder)
+    let node_maps = arguments
+        .cluster
+        .node_map()
+        .into_iter()
+        .chain(first_map.map(Path::new));
+    // If a file that is needed is gone, the error says that the plan is masked.
+    let node_maps = Vec::from_iter(node_maps.filter_map(|file| plan::read_text(file).ok()));
+    let plan_file = Path::new(&manifest.plan_path);
+    let plan_file = if plan_file.is_file() {
+        plan::own_text_of(plan_file).unwrap_or_default()
+    } else {
+        String::new()
+    };
+    manifest.unmasked(&plan_file, &node_maps).variants(folder)
 }
 
 /// Prints each remark of the variants' dry runs once.

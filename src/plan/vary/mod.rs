@@ -50,7 +50,7 @@ impl fmt::Display for Change {
             Self::Vary(text) => ("--vary", text),
             Self::Along(text) => ("--along", text),
         };
-        write!(f, "{flag} '{}'", masked(text).as_ref().unwrap_or(text))
+        write!(f, "{flag} '{}'", shown(text))
     }
 }
 
@@ -335,11 +335,21 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
     Ok(axes)
 }
 
-/// The argument with its values masked, if they contain a secret. The argument may be malformed.
+/// The argument for an error message.
+fn shown(text: &str) -> String {
+    match split(text) {
+        Some(_) => masked(text).unwrap_or_else(|| text.to_owned()),
+        // What follows the path is a value of some kind, whichever separator was typed.
+        None => match text.trim_start().split_once([' ', '\t', ':', '=']) {
+            Some((path, _)) => format!("{path} {}", masking::MASK),
+            None => secret::mask_text(text),
+        },
+    }
+}
+
+/// The argument with its values masked, if they contain a secret.
 fn masked(text: &str) -> Option<String> {
-    let Some((path, values)) = split(text).or_else(|| text.split_once('=')) else {
-        return Some(secret::mask_text(text)).filter(|masked| masked != text);
-    };
+    let (path, values) = split(text)?;
     // The rest of the path can contain topic and group names, which say nothing about the value.
     let starts_with_key = PLAN
         .key(path.split('.').next().unwrap_or(path).trim())
@@ -347,6 +357,7 @@ fn masked(text: &str) -> Option<String> {
     let own_name = if starts_with_key { "" } else { path };
     let property = path
         .split_once(".config.")
+        .or_else(|| path.split_once(".env."))
         .map_or(own_name, |(_, property)| property);
     let is_secret = masking::names::has_secret_ending(path) || secret::is_secret(property);
     let assignment = if is_secret {
@@ -357,19 +368,29 @@ fn masked(text: &str) -> Option<String> {
     (secret::mask_text(&assignment) != assignment).then(|| format!("{path}={}", masking::MASK))
 }
 
-/// The argument at its first `=` outside quotes.
+/// The argument at its first `=` outside quotes. `None` if a second word or a colon precedes it, as
+/// in `NAME c2VjcmV0==`, where that sign is a part of the value.
 fn split(text: &str) -> Option<(&str, &str)> {
     let mut quote = None;
-    let at = text.char_indices().find_map(|(at, character)| {
+    for (at, character) in text.char_indices() {
         match (quote, character) {
             (Some(open), close) if open == close => quote = None,
             (None, '"' | '\'') => quote = Some(character),
-            (None, '=') => return Some(at),
+            (None, '=') => return Some((&text[..at], &text[at + 1..])),
+            (None, ':') => return None,
+            (None, ' ' | '\t') => {
+                let before = text[..at].trim_end();
+                let is_beside_sign = before.is_empty()
+                    || before.ends_with('.')
+                    || text[at..].trim_start().starts_with(['.', '=']);
+                if !is_beside_sign {
+                    return None;
+                }
+            }
             _ => {}
         }
-        None
-    })?;
-    Some((&text[..at], &text[at + 1..]))
+    }
+    None
 }
 
 /// The index of each axis's value in a combination.

@@ -3,9 +3,12 @@
 use toml_edit::DocumentMut;
 
 use super::value::{self, KeyValue};
-use super::{VaryError, masked, names, patch, path, split};
+use super::{VaryError, masked, names, patch, path, shown, split};
+use crate::masking::MASK;
+use crate::model::secret::is_env_path;
 use crate::plan::command::SET_MARK;
 use crate::plan::syntax;
+use crate::properties::is_variable;
 
 /// The plan's text with the assignments applied in order, and the paths that they set.
 ///
@@ -17,8 +20,12 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
     let mut document: DocumentMut = text.parse().map_err(unparsed)?;
     let mut applied: Vec<(String, String)> = Vec::new();
     for assignment in assignments {
-        let hidden = masked(assignment);
-        let change = format!("--set '{}'", hidden.as_ref().unwrap_or(assignment));
+        let change = match split(assignment) {
+            Some((path, _)) if is_env_path(path) || is_variable(path) => {
+                format!("--set '{path}={MASK}'")
+            }
+            _ => format!("--set '{}'", shown(assignment)),
+        };
         let rejected = |why: &str| VaryError::Unfit {
             change: change.clone(),
             why: why.to_owned(),
@@ -28,7 +35,7 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
                 "{why}\n  write PATH=VALUE, for example --set linger.ms=20"
             ))
         };
-        if hidden.is_some() {
+        if masked(assignment).is_some() {
             return Err(rejected(
                 "a secret cannot be set on the command line; use `[cluster.security]`, or put it \
                  in the plan",

@@ -12,6 +12,7 @@ use super::CompareError;
 use super::load::{complete, renumber_by_start, run_metrics};
 use super::manifest::Manifest;
 use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
+use crate::masking::MASK;
 use crate::model::secret;
 use crate::ordering::CollectTree;
 use crate::plan::vary;
@@ -120,7 +121,7 @@ fn read(folders: &[PathBuf]) -> Result<Vec<LoadedRun>, CompareError> {
             metrics,
             setting,
             // A plan that was built in code has no text, and so no key that differs.
-            plan: secret::mask_plan(&run.plan_text)
+            plan: secret::mask_secrets(&run.plan_text)
                 .parse()
                 .unwrap_or_default(),
         });
@@ -185,6 +186,13 @@ fn differing_settings(
         plans.extend(first.map(|run| &run.plan));
     }
     let mut settings = vary::differences(&plans, &UNCOMPARED_KEYS);
+    // A run before 3.0.0 has stored the values of `env`, which must not be shown as a difference
+    // from the masked ones of a later run.
+    let masked = settings.iter().flatten().filter(|(_, value)| value == MASK);
+    let masked = Vec::from_iter(masked.map(|(path, _)| path.clone()));
+    for settings in &mut settings {
+        settings.retain(|(path, _)| !masked.contains(path));
+    }
     settings.retain(|settings| settings.len() <= DIFFERING_KEYS_MAX);
     settings.resize(variants.len(), Vec::new());
     settings

@@ -143,3 +143,46 @@ fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_a_program_printed() {
         }
     }
 }
+
+/// Runs a command whose application writes its variables to the file `seen` and exits, which ends
+/// the run. Returns that file's first line, and the command's output.
+fn variables_seen(fake: &Fake, arguments: &str) -> (String, String) {
+    let seen = fake.folder.path().join("seen");
+    std::fs::write(&seen, "").unwrap();
+    let output = text(&fake.chaos(arguments).output().unwrap());
+    let seen = std::fs::read_to_string(seen).unwrap();
+    (seen.lines().next().unwrap_or_default().to_owned(), output)
+}
+
+#[test]
+fn the_plan_of_a_suite_runs_with_the_variables_of_its_apps_file() {
+    let fake = Fake::start(State::Healthy);
+    let apps = format!(
+        "[[apps]]\nname = 'a'\ncommand = ['sh', '-c', 'echo $STRIPE >>seen']\nenv = {{ STRIPE = \
+         '{SECRET}' }}\n"
+    );
+    std::fs::write(fake.folder.path().join("apps.toml"), apps).unwrap();
+    for arguments in [
+        "suite --apps apps.toml --faults app-kill --allow-exec --out out",
+        "run out/suite.toml --allow-exec --out out/again",
+    ] {
+        let (seen, output) = variables_seen(&fake, arguments);
+        assert_eq!(seen, SECRET, "{output}");
+        assert!(!output.contains(SECRET), "{output}");
+    }
+    for (path, bytes) in files(&fake.folder.path().join("out")) {
+        assert!(!readable(&path, &bytes).contains(SECRET), "{path:?}");
+    }
+}
+
+/// A finding's plan is this one with faults, and is masked in the same way.
+#[test]
+fn the_plan_that_a_hunt_prints_runs_with_the_variables_of_its_command() {
+    let fake = Fake::start(State::Healthy);
+    let script = "export MODE=fast; export AUTH=none; echo $MODE $AUTH >>seen";
+    let mut hunt = fake.chaos(&format!("hunt --feed orders --dry-run -- {script}"));
+    let plan = hunt.output().unwrap().stdout;
+    std::fs::write(fake.folder.path().join("plan.toml"), plan).unwrap();
+    let (seen, output) = variables_seen(&fake, "run plan.toml --allow-exec");
+    assert_eq!(seen, "fast none", "{output}");
+}

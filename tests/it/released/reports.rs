@@ -20,6 +20,9 @@ const FIFTH_RELEASE: &str = "bd2a6543";
 const SIXTH_RELEASE: &str = "c5fd12c2";
 const SEVENTH_RELEASE: &str = "e4750a79";
 
+/// The only value of `env` in the stored plans. A report no longer repeats it.
+const STORED_VARIABLE: &str = "-Xmx128m -XX:TieredStopAtLevel=1";
+
 /// Text and its parts, which the reports show.
 const PROSE: [&str; 7] = [
     "summary",
@@ -193,7 +196,10 @@ impl Differences {
             .iter()
             .any(|run| name.starts_with(run));
         if file.ends_with(".json") {
-            let stored = read_json(stored);
+            let mut stored = read_json(stored);
+            if let Some(Value::String(plan)) = stored.get_mut("plan_text") {
+                *plan = plan.replace(STORED_VARIABLE, "********");
+            }
             let mut found = serde_json::from_slice::<Value>(found).unwrap();
             remove_added_checks(&mut found);
             let limit: &[&str] = if name.starts_with(WITH_UNPROVEN_LIMIT) {

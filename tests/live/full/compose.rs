@@ -234,14 +234,17 @@ services:
     <<: *image
     volumes: ["state:/state"]
     environment: { DB_PASSWORD: pencil }
-    entrypoint: [sh, -c, "until [ -e /state/started ]; do sleep 0.1; done; echo cannot use $$DB_PASSWORD; exit 7"]
+    secrets: [login]
+    entrypoint: [sh, -c, "until [ -e /state/started ]; do sleep 0.1; done; echo cannot use $$DB_PASSWORD or $$(cat /run/secrets/login); exit 7"]
   billing:
     <<: *image
     user: root
     volumes: ["state:/state"]
     depends_on: { secured: { condition: service_completed_successfully }, plain: { condition: service_completed_successfully } }
-    entrypoint: [sh, -c, "touch /state/started; exec sleep 600"]
+    secrets: [login]
+    entrypoint: [sh, -c, "echo tried $$(cat /run/secrets/login); touch /state/started; exec sleep 600"]
 volumes: { state: {} }
+secrets: { login: { file: ./login.txt } }
 "#;
 
 /// The application starts only if both `secured` and `plain` have created a topic.
@@ -251,6 +254,7 @@ async fn other_services_get_the_applications_security_and_their_exit_is_reported
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("compose.yaml");
     fs::write(&file, SECURED).unwrap();
+    fs::write(folder.path().join("login.txt"), "crayon\n").unwrap();
     let plan = format!(
         "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '1s', steady = '2s', \
          recovery = '0s' }}\n[[apps]]\nname = 'app'\ncompose = {{ file = {file:?}, service = \
@@ -265,6 +269,7 @@ async fn other_services_get_the_applications_security_and_their_exit_is_reported
         .filter(|warning| warning.as_str().unwrap().contains("exited"));
     assert_eq!(
         Vec::from_iter(exits),
-        ["`app`: the service `fragile` exited with code 7: cannot use ********"]
+        ["`app`: the service `fragile` exited with code 7: cannot use ******** or ********"]
     );
+    assert!(results.text("apps/app-0.log").contains("tried ********\n"));
 }

@@ -137,6 +137,13 @@ fn overrides(settings: &Settings, text: &str, varied: &[String]) -> String {
         else {
             continue;
         };
+        // A run rejects this value of a variable, so the user cannot overlook it.
+        let is_masked = crate::model::secret::is_env_path(path) && value.starts_with('*');
+        let value = if is_masked {
+            crate::masking::MASK
+        } else {
+            value
+        };
         let path = shortest_path(&settings.written, path);
         if !varied.contains(&path) {
             options += &format!(" --set {}", shell_quote(&format!("{path}={value}")));

@@ -179,17 +179,24 @@ impl Manifest {
         Ok(replace(&path, text.as_bytes())?)
     }
 
-    /// This manifest with the node commands of one of these texts in its plan, if that gives the
-    /// plan that it was started with.
-    pub(crate) fn with_node_commands(&self, sources: impl IntoIterator<Item = String>) -> Self {
+    /// This manifest with what is masked in its plan, if that gives the plan that it was started
+    /// with. The values of `env` are those of `plan_file`, the text of its plan's file. The node
+    /// commands are those of that text, or of one of the `node_maps`.
+    pub(crate) fn unmasked(&self, plan_file: &str, node_maps: &[String]) -> Self {
         let is_original = |text: &String| {
             plan::read(&self.plan_path, text)
                 .is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256)
         };
-        let restored = sources
-            .into_iter()
-            .filter_map(|source| secret::restore_node_commands(&self.plan_text, &source))
-            .find(is_original);
+        let mut candidates = Vec::new();
+        // A command after `--` makes tables of an inline list, which can change their quotes.
+        for source in [plan_file, &plan::command::extendable(plan_file, "apps")] {
+            let with_env = secret::restore_env(&self.plan_text, source);
+            for nodes in node_maps.iter().map(String::as_str).chain([plan_file]) {
+                candidates.extend(secret::restore_node_commands(&with_env, nodes));
+            }
+            candidates.push(with_env);
+        }
+        let restored = candidates.into_iter().find(is_original);
         Self {
             plan_text: restored.unwrap_or_else(|| self.plan_text.clone()),
             ..self.clone()
@@ -206,8 +213,9 @@ impl Manifest {
         if base.source.sha256 != self.plan_sha256 {
             if self.plan_text.contains("***") {
                 let why = format!(
-                    "secrets are masked in the stored plan; repeat the original command with \
-                     --out {}",
+                    "the stored plan has no secrets and no values of `env`, and {} does not restore \
+                     them; repeat the original command with --out {}",
+                    self.plan_path,
                     folder.display()
                 );
                 return Err(VaryError::Unfit {

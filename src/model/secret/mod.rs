@@ -1,8 +1,9 @@
 //! Masks secrets in plan text and property values. Pure.
 //!
-//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. A
-//! node command can hold one in any form, so all its words count. Called wherever a plan is printed
-//! or stored.
+//! `masking` decides which names and forms are secret. A node command and the `env` of a program can
+//! hold a secret in any form, so all their values count. Called wherever a plan is printed or stored.
+
+mod env;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,50 +11,17 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+pub(crate) use self::env::{is_env_path, mask_env, restore_env};
 use super::NodeAction;
 use crate::digits::counted;
 use crate::masking::names::has_secret_ending;
+pub(crate) use crate::masking::names::{holds_secret, is_secret};
 use crate::masking::{self, Arguments, MASK, Masked, Masker};
 use crate::ordering::{CollectTree, Order};
-
-const SECRETS: [&str; 6] = [
-    "jaas.config",
-    "password",
-    "passphrase",
-    "keystore.key",
-    "client.secret",
-    ".key.pem",
-];
 
 /// The values under a longer key count as secrets, because examining it for each of them would take
 /// quadratic time.
 const PATH_BYTES_MAX: usize = 1_000;
-
-/// Whether a property of this name holds a secret, which must never appear in a plan.
-pub(crate) fn holds_secret(property: &str) -> bool {
-    let name = property.to_ascii_lowercase();
-    SECRETS.iter().any(|part| name.contains(part))
-}
-
-/// Whether the value of this property or dotted key is a secret. `password.env` and `password.file`
-/// only locate one.
-pub(crate) fn is_secret(name: &str) -> bool {
-    let dotted = if name.contains("KAFKA_") {
-        &name.replace('_', ".")
-    } else {
-        name
-    };
-    let is_pass = name.rsplit_once(['_', '-', '.']).is_some_and(|(_, last)| {
-        ["pass", "pwd"]
-            .iter()
-            .any(|word| last.eq_ignore_ascii_case(word))
-    });
-    is_pass
-        || has_secret_ending(name)
-        || holds_secret(dotted)
-            && !name.ends_with("password.env")
-            && !name.ends_with("password.file")
-}
 
 fn is_command_key(key: &str) -> bool {
     key == "shell" || NodeAction::ALL.iter().any(|action| action.name() == key)
@@ -117,7 +85,7 @@ pub(crate) fn restore_node_commands(masked: &str, source: &str) -> Option<String
 
 /// Whether the next argument of a command is a secret, as after `--password`.
 fn is_secret_option(word: &str) -> bool {
-    word.starts_with('-') && !word.contains('=') && is_secret(word)
+    word.starts_with('-') && !word.starts_with("--no-") && !word.contains('=') && is_secret(word)
 }
 
 /// Masks an argument or a variable from its first secret on. Byte offsets are preserved.
@@ -182,9 +150,10 @@ pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) 
                 .flatten(),
         );
     }
+    // A password that the plan gives a program is masked however short it is.
     all.extend(
         env.iter()
-            .filter(|(name, _)| is_secret(name))
+            .filter(|(name, value)| is_secret(name) && !masking::is_placeholder(value))
             .map(|(_, value)| value.as_str()),
     );
     let mut all = Vec::from_iter(all.into_iter().map(str::to_owned));
@@ -213,10 +182,26 @@ pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&st
         .collect_tree()
 }
 
-/// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid
-/// TOML stays valid.
+/// Plan text as it may be printed or stored. Valid TOML stays valid.
 pub(crate) fn mask_plan(text: &str) -> String {
-    mask_toml(text, true).unwrap_or_else(|| mask_text(text))
+    env::replace_values(&mask_secrets(text), |_| format!("\"{MASK}\""))
+}
+
+/// Like [`mask_plan`], but preserves byte offsets and line breaks, which diagnostics refer to.
+pub(crate) fn mask_in_place(text: &str) -> String {
+    mask_secrets(&env::replace_values(text, |value| {
+        mask_scalar(value, true, None)
+    }))
+}
+
+/// Masks only the secrets that have a known name or form. Byte offsets are preserved.
+pub(crate) fn mask_secrets(text: &str) -> String {
+    mask_toml(text, true).unwrap_or_else(|| mask_unparsed(text))
+}
+
+/// For comments and invalid TOML.
+fn mask_unparsed(text: &str) -> String {
+    env::mask_lines(&mask_text(text))
 }
 
 /// Masks only comments, so the plan keeps its meaning.
@@ -268,7 +253,7 @@ fn collect_scalars(
     scalars: &mut Vec<Scalar>,
 ) {
     let path = if path.len() > PATH_BYTES_MAX {
-        SECRETS[0]
+        "password"
     } else {
         path
     };
@@ -333,7 +318,7 @@ fn mask_between_values(text: &str) -> String {
         text.split('\n')
             .map(|line| line.split_at(line.find('#').map_or(line.len(), |at| at + 1)))
     };
-    let comments = mask_text(
+    let comments = mask_unparsed(
         &lines()
             .map(|(_, comment)| comment)
             .collect::<Vec<_>>()
@@ -360,7 +345,18 @@ pub(crate) fn mask_text(text: &str) -> String {
         masked.extend([head, &after[..secret.start], &stars(&after[secret.clone()])]);
         rest = &after[secret.end..];
     }
-    masked + rest
+    masked += rest;
+    masked.split_inclusive('\n').map(mask_unnamed).collect()
+}
+
+fn mask_unnamed(line: &str) -> String {
+    let mut masked = String::new();
+    for secret in masking::unnamed_secrets_in(line) {
+        masked += &line[masked.len()..secret.start];
+        masked += &stars(&line[secret]);
+    }
+    masked += &line[masked.len()..];
+    masked
 }
 
 /// The range of `after` that is secret, given the word before it.
@@ -370,10 +366,6 @@ fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usiz
             .find("-----END")
             .and_then(|at| Some(at + after[at..].find("KEY")?));
         return Some(" KEY-----".len()..end.unwrap_or(after.len()));
-    }
-    if let Some(url) = after.strip_prefix("://") {
-        let (user_info, _) = url.split(['/', ' ', '\n']).next()?.rsplit_once('@')?;
-        return Some("://".len() + user_info.find(':')? + 1.."://".len() + user_info.len());
     }
     let separator = after
         .trim_start_matches(['\\', '"', '\''])
@@ -396,6 +388,13 @@ fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usiz
             .any(|key| table.trim_start().starts_with(key))
     }) {
         return None;
+    }
+    if !is_command && !has_secret_ending(word) && !holds_secret(word) {
+        // The name is ambiguous, as in `AUTH=none`, so the value decides as it does in a log.
+        let first_word = value.split([' ', ';', '\n']).next()?;
+        if masking::secrets_of([("", format!("{word}={first_word}").as_str())]).is_empty() {
+            return None;
+        }
     }
     let start = after.len() - value.len();
     Some(start..start + value_length(value))
@@ -472,6 +471,13 @@ mod tests {
                 "url = 'https://me:ab@host/x'",
                 "url = 'https://me:**@host/x'",
             ),
+            (
+                "url = 'x://me:ab@{bootstrap}'",
+                "url = 'x://me:**@{bootstrap}'",
+            ),
+            ("dsn = 'me:ab@tcp(db)/x'", "dsn = 'me:**@tcp(db)/x'"),
+            ("# redis_auth = 'ab cd'", "# redis_auth = *******"),
+            ("config.redis_auth = 'ab'", "config.redis_auth = '**'"),
             ("password = ab cd\nx = 1", "password = *****\nx = 1"),
         ] {
             assert_eq!(mask_plan(text), expected);
@@ -480,6 +486,8 @@ mod tests {
             "password = { env = 'A' }",
             "# password = { file = 'a' }",
             "name = 'password'",
+            "command = ['sh', '-c', 'export AUTH=none; SIG=15 service']",
+            "command = ['env', 'AUTH=none', 'service', '--no-auth', 'orders']",
             "# Set the password: see below",
         ] {
             assert_eq!(mask_plan(text), text);
@@ -636,9 +644,11 @@ mod tests {
                 format!("x = [{value}]"),
                 format!("password = '{text}'"),
                 format!("#{text}"),
+                format!("apps = [{{ env = {{ A = {value} }} }}]"),
+                format!("env = {{ {text}"),
                 text,
             ] {
-                let masked = mask_plan(&text);
+                let masked = mask_in_place(&text);
                 prop_assert!(
                     masked
                         .split('\n')
