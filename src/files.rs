@@ -5,6 +5,9 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Encoding, UTF_8};
+
 /// Reads to the end. A pipe or a device has no size, so the limit applies to what is read.
 pub(crate) fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
@@ -23,7 +26,7 @@ pub(crate) fn read_up_to(reader: impl Read, bytes_max: u64) -> io::Result<Vec<u8
 /// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes the
 /// mark, and keeps the line ends.
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
-    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
     // UTF-32, UTF-16 without a mark and some key stores decode without an error, but to nonsense.
     if text.contains('\0') {
         return Err(io::Error::other(
@@ -38,6 +41,17 @@ pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
         )));
     }
     Ok(text.into_owned())
+}
+
+/// Like [`decode`], for a Java properties file, which can also be in ISO 8859-1.
+pub(crate) fn decode_properties(bytes: &[u8]) -> io::Result<String> {
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    detector.feed(bytes, true);
+    if Encoding::for_bom(bytes).is_some() || detector.guess(None, Utf8Detection::Allow) == UTF_8 {
+        return decode(bytes);
+    }
+    // Kafka's tools read ISO 8859-1, whichever code page the detector's statistics would suggest.
+    decode(encoding_rs::mem::decode_latin1(bytes).as_bytes())
 }
 
 /// How [`replace`] creates its file.
@@ -127,7 +141,21 @@ mod tests {
             &utf16(u16::to_be_bytes),
         ] {
             assert_eq!(decode(bytes).unwrap(), text);
+            assert_eq!(decode_properties(bytes).unwrap(), text);
         }
+    }
+
+    /// In ISO 8859-1, each byte is the code point of its character.
+    #[test]
+    fn every_character_of_latin_1_in_a_properties_file_is_read_as_in_java() {
+        for byte in 0x80..=u8::MAX {
+            assert_eq!(
+                decode_properties(&[b"password=p", &[byte][..], b"ss"].concat()).unwrap(),
+                format!("password=p{}ss", char::from(byte))
+            );
+        }
+        let error = decode_properties(b"\xfe\xed\xfe\xed\0\0").unwrap_err();
+        assert!(error.to_string().contains("it is binary"), "{error}");
     }
 
     #[test]

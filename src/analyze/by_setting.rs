@@ -202,6 +202,9 @@ fn faults(findings: &Findings) -> impl Iterator<Item = &StepFinding> {
 }
 
 fn stall(group: &str, findings: &Findings) -> Option<Wait> {
+    if findings.unacknowledged.iter().any(|name| name == group) {
+        return None;
+    }
     let of_steps = faults(findings).flat_map(|step| &step.outages);
     let outages = Vec::from_iter(of_steps.filter(|outages| outages.group == group));
     Some(Wait {

@@ -248,7 +248,7 @@ impl Expected {
         if let Unknown::AtLeast { count, .. } = unknown
             && let Some(met) = self.holds_from(count as f64)
         {
-            return known(count as f64, Some(met), format!("at least {count}"));
+            return known(count as f64, Some(met), format!("at least {count}{unit}"));
         }
         let value_in_words = NOT_MEASURED.to_owned();
         ExpectationFinding {

@@ -166,6 +166,12 @@ pub struct Findings {
     pub(crate) overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) backlogs: Vec<Backlog>,
+    /// What the file of `--command-config` changed in the built-in clients.
+    #[serde(rename = "command_config", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) file_settings: Vec<crate::plan::command::FileSettings>,
+    /// The built-in producers with `acks=0`, whose outages are only lower bounds.
+    #[serde(skip)]
+    pub(crate) unacknowledged: Vec<String>,
     #[serde(skip)]
     pub(crate) main_error: Errors,
     /// The plan's producers write what an application reads.

@@ -321,6 +321,8 @@ impl Analysis {
             overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
+            file_settings: self.settings.file_settings().to_vec(),
+            unacknowledged: self.settings.unacknowledged().map(str::to_owned).collect(),
             roles: self.roles(),
             is_unoptimised: self.run().is_some_and(RunStarted::is_unoptimised),
             deleted_topics: self.deleted_topics(),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, Replication, TopicSpec};
 use crate::ordering::Tree;
 use crate::plan::Scenario;
+use crate::plan::command::FileSettings;
 use crate::record::course::Criteria;
 use crate::record::event::RunStarted;
 use crate::record::unapplied::{Found, TopicSetting, Unapplied};
@@ -200,6 +201,24 @@ impl Settings {
             .unwrap_or(property.default)
             .clamp(0, i32::MAX.into())
             * 1_000
+    }
+
+    /// The built-in producers with `acks=0`. They count a record as acknowledged once it is written
+    /// to a socket, which a frozen broker still allows.
+    pub(crate) fn unacknowledged(&self) -> impl Iterator<Item = &str> {
+        let producers = self.plan.iter().flat_map(|plan| &plan.producers);
+        producers
+            .filter(|group| {
+                group
+                    .config
+                    .get("acks")
+                    .is_some_and(|acks| acks.trim() == "0")
+            })
+            .map(|group| group.name.as_str())
+    }
+
+    pub(crate) fn file_settings(&self) -> &[FileSettings] {
+        self.plan.as_ref().map_or(&[], |plan| &plan.file_settings)
     }
 
     pub(crate) fn waits_for_followers(&self, group: &str) -> bool {

@@ -36,7 +36,8 @@ pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
     );
     let incidents = findings.by_severity();
     sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
-    if incidents.is_empty() && !findings.incidents.is_empty() {
+    if incidents.is_empty() && !findings.incidents.is_empty() && findings.unacknowledged.is_empty()
+    {
         sentences
             .push("No step stalled any partition for longer than the outage threshold.".to_owned());
     }

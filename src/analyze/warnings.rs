@@ -69,6 +69,14 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         }
         warnings.extend(baseline(analysis, name, load));
     }
+    let unacknowledged = analysis.settings.unacknowledged();
+    let unacknowledged = Vec::from_iter(unacknowledged.map(|name| format!("`{name}`")));
+    if !unacknowledged.is_empty() && !analysis.attribution().windows.is_empty() {
+        warnings.push(format!(
+            "with acks=0, the outages of {} are unknown, and those shown are lower bounds",
+            crate::digits::listed(&unacknowledged)
+        ));
+    }
     warnings.extend(analysis.app_warnings());
     if layers.infers_log && !analysis.attribution().outages.is_empty() {
         let unknown = "so controller elections and the `layer.*` metrics are unknown; add \

@@ -12,10 +12,12 @@ use anyhow::{Context as _, anyhow};
 
 use super::Output;
 use super::exit::UsageError;
+use crate::digits::joined;
 use crate::files;
 use crate::grammar::problem::list;
 use crate::kafka::net::security::Security;
 use crate::plan::config_files::ClientSettings;
+use crate::plan::foreign_config;
 
 /// The size limit for the properties file and for each key or trust store.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -33,12 +35,26 @@ pub(super) struct CommandConfig {
 /// the working directory. Warns of security settings that have no effect.
 ///
 /// # Errors
-/// A file cannot be read, or a setting is invalid.
+/// A file cannot be read, is in another program's form, or has an invalid setting.
 pub(super) fn read(path: &Path) -> anyhow::Result<CommandConfig> {
     let shown = path.display();
     let text = read_file(path)
-        .and_then(|bytes| files::decode(&bytes))
+        .and_then(|bytes| files::decode_properties(&bytes))
         .with_context(|| UsageError(format!("{shown}: cannot be read")))?;
+    if let Some(lines) = foreign_config::lines_to_write(&text) {
+        let advice = if lines.is_empty() {
+            "write a properties file with lines such as `security.protocol=SSL`".to_owned()
+        } else {
+            format!(
+                "write these lines in a properties file:\n  {}",
+                lines.join("\n  ")
+            )
+        };
+        return Err(UsageError(format!(
+            "{shown}: its settings are not all in the form that Kafka's clients read; {advice}"
+        ))
+        .into());
+    }
     // The message already includes its source.
     let security = Security::of_client_properties(&text, &|store| read_file(Path::new(store)))
         .map_err(|error| anyhow!("{error}"));
@@ -76,6 +92,14 @@ pub(super) fn report_unused(path: &Path, settings: &ClientSettings) -> io::Resul
                 "{severity}: {path}: not using {names}: {reason}"
             )?;
         }
+    }
+    if !settings.other_lines.is_empty() {
+        let lines = joined(settings.other_lines.iter().take(NAMES_SHOWN_MAX), ", ");
+        writeln!(
+            Output::stderr(),
+            "note: {}: not using the lines that are not NAME=VALUE: {lines}",
+            path.display()
+        )?;
     }
     Ok(())
 }

@@ -273,10 +273,13 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     // Before 2.0.0, the paths of its files were absolute.
     let working = std::env::current_dir().map_err(|error| unusable(error.to_string()))?;
     let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
+    // The client settings of that file do not change a trial, and only since 3.0.0 does a plan say so.
+    let is_compared = |line: &&str| !line.starts_with("command-config = ");
     if let Some((stored, given)) = relative(&mask_plan(&state.plan))
         .lines()
+        .filter(is_compared)
         .chain([""])
-        .zip(relative(plan).lines().chain([""]))
+        .zip(relative(plan).lines().filter(is_compared).chain([""]))
         .find(|(stored, given)| stored != given)
     {
         return Err(unusable(format!(

@@ -213,6 +213,9 @@ async fn measure(
     // Invalid options must not leave a directory behind.
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
     let text = mask_plan(&plan.source.text);
+    for settings in &plan.file_settings {
+        writeln!(Output::stderr(), "note: {settings}")?;
+    }
     if let Some(why) = why_without_isolation(options) {
         writeln!(
             Output::stderr(),

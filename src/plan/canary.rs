@@ -48,6 +48,7 @@ topics = ["canary"]
 rate = "{rate}/s"
 record = {{ size = "32 B", keys = 100000 }}
 config = {{ acks = "all" }}
+command-config = "access"
 
 [phases]
 warmup = "2s"

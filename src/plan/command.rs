@@ -1,10 +1,29 @@
 //! Adds the application after `--` and `--create-topic` options to a plan. They are appended as
 //! text, so the stored plan is complete.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use super::Scenario;
+use crate::digits::joined;
 use crate::ordering::CollectTree;
+
+/// The properties that a group of clients has from the file of `--command-config`.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub(crate) struct FileSettings {
+    pub(crate) group: String,
+    pub(crate) file: String,
+    pub(crate) properties: BTreeMap<String, String>,
+}
+
+impl fmt::Display for FileSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let properties = self.properties.iter();
+        let properties = properties.map(|(name, value)| format!("{name}={value}"));
+        let properties = joined(properties, ", ");
+        write!(f, "`{}` has {properties} from {}", self.group, self.file)
+    }
+}
 
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a
 /// list moves to the end as tables.

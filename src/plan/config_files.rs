@@ -14,7 +14,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::{PLAN_BYTES_MAX, Problems};
-use crate::files::{decode, read_up_to};
+use crate::files::{decode_properties, read_up_to};
 use crate::grammar::problem::Problem;
 use crate::kafka::properties::{PropertyEntry, parse};
 use crate::model::secret;
@@ -157,7 +157,7 @@ fn read(path: &Path) -> io::Result<String> {
     if !path.metadata()?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
-    decode(&read_up_to(File::open(path)?, FILE_BYTES_MAX)?)
+    decode_properties(&read_up_to(File::open(path)?, FILE_BYTES_MAX)?)
 }
 
 /// Java accepts any line as a property. A stray line of a secret would then be printed as an
@@ -198,14 +198,20 @@ pub(crate) struct ClientSettings {
     pub(crate) set_by_run: BTreeMap<&'static str, Vec<String>>,
     /// The names that no client has.
     pub(crate) unknown: Vec<String>,
+    /// The numbers of the lines that are no properties.
+    pub(crate) other_lines: Vec<usize>,
 }
 
 impl ClientSettings {
     pub(crate) fn from_text(path: &str, text: &str) -> Self {
         let mut settings = Self::default();
         let mut lines = toml::Table::new();
-        // Any other line may be part of a secret.
-        for entry in parse(text).iter().filter(|entry| is_property(entry)) {
+        for entry in &parse(text) {
+            if !is_property(entry) {
+                // Its text may be part of a secret.
+                settings.other_lines.push(entry.line);
+                continue;
+            }
             match command_config::role(&entry.name) {
                 Role::Setting => _ = lines.insert(entry.line.to_string(), copied(entry)),
                 Role::NotForClients => {}

@@ -15,6 +15,7 @@ pub(crate) mod command;
 pub(crate) mod config_files;
 pub(crate) mod existing;
 pub(crate) mod forecast;
+pub(crate) mod foreign_config;
 mod guesses;
 pub(crate) mod omb;
 pub mod reference;

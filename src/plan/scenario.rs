@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::command::FileSettings;
 use crate::fault::operation::TimedStep;
 use crate::fault::operation::{Operation, flatten};
 use crate::ids::TopicName;
@@ -50,6 +51,8 @@ pub struct Scenario {
     pub(crate) is_strict: bool,
     pub(crate) gzip_events: bool,
     pub(crate) existing: Option<ExistingSpec>,
+    /// What the file of `--command-config` changed in the built-in clients.
+    pub(crate) file_settings: Vec<FileSettings>,
     pub(crate) node_map: NodeMap,
     pub(crate) watch: Option<WatchSpec>,
     pub source: PlanSource,

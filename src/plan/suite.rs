@@ -448,7 +448,8 @@ fn assigned_topic_table(name: &str, position: usize, more_config: &str) -> Strin
 
 const KEYS: &str = "keys = 1000";
 
-/// One native producer that writes 20 records per second to each topic.
+/// One native producer that writes 20 records per second to each topic. Applications are judged by
+/// it, so the settings of the user's own producers must not change it.
 fn producers(name: &str, topics: &[&str], record: &str, config: &str) -> String {
     let rate = 20 * topics.len();
     let topics = topics
@@ -465,6 +466,7 @@ topics = [{topics}]
 rate = "{rate}/s"
 record = {{ {record} }}
 config = {{ acks = "all"{config} }}
+command-config = "access"
 "#
     )
 }
@@ -603,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn the_feed_gets_the_settings_of_the_command_config_but_waits_for_all_replicas() {
+    fn the_feed_takes_no_client_settings_from_the_command_config() {
         use crate::plan::config_files::ClientSettings;
         let settings = ClientSettings::from_text("client", "acks=0\ncompression.type=gzip\n");
         let mut additions = crate::plan::existing::Additions {
@@ -618,11 +620,10 @@ mod tests {
             producers("feed", &["orders"], KEYS, "")
         );
         let plan = crate::plan::read("suite.toml", &additions.apply(&text));
-        let config = &plan.unwrap().plan.producers[0].config;
-        assert_eq!(
-            [&config["acks"], &config["compression.type"]],
-            ["all", "gzip"]
-        );
+        let plan = plan.unwrap().plan;
+        let config = &plan.producers[0].config;
+        assert_eq!((config.len(), config["acks"].as_str()), (1, "all"));
+        assert!(plan.file_settings.is_empty());
     }
 
     fn steps_of(plan: &Scenario, fault: &str) -> Vec<toml::Value> {

@@ -16,6 +16,8 @@ use crate::ordering::{CollectTree, Order};
 #[derive(Debug)]
 pub(crate) struct Files {
     by_path: BTreeMap<String, Vec<Property>>,
+    /// The file of `--command-config`.
+    pub(crate) command_path: String,
     of_command: Vec<Property>,
 }
 
@@ -60,18 +62,45 @@ fn property_of(line: &Property, scope: Scope) -> (Property, bool) {
 impl Files {
     pub(crate) fn read(root: &Fields<'_>, command_config: Option<&Fields<'_>>) -> Self {
         let copies = root.tables("config-files");
+        let (command_path, of_command) = command_config.and_then(read_copy).unwrap_or_default();
         Self {
             by_path: copies.iter().filter_map(read_copy).collect_tree(),
-            of_command: command_config
-                .and_then(read_copy)
-                .map(|(_, lines)| lines)
-                .unwrap_or_default(),
+            command_path,
+            of_command,
         }
     }
 
-    /// The properties of `--command-config` that clients of this kind have, each with whether it
-    /// has its value.
-    pub(crate) fn of_command(&self, scope: Scope) -> Vec<(Property, bool)> {
+    /// Those of a group's final properties that come from `--command-config`.
+    pub(crate) fn taken_from_command(
+        &self,
+        config: &BTreeMap<String, String>,
+        fields: &Fields<'_>,
+        scope: Scope,
+    ) -> BTreeMap<String, String> {
+        let mut properties = BTreeMap::new();
+        for (Property { key, .. }, _) in self.of_command(fields, scope) {
+            if let Some(value) = config.get(&key) {
+                properties.insert(key, value.clone());
+            }
+        }
+        for property in fields.config("config") {
+            properties.remove(&scope.canonical(&property.key, "").0);
+        }
+        if fields.has("config-file") {
+            for (property, _) in self.of(fields, scope) {
+                properties.remove(&property.key);
+            }
+        }
+        properties
+    }
+
+    /// The properties of `--command-config` that the clients of this section take, each with whether
+    /// it has its value.
+    pub(crate) fn of_command(&self, fields: &Fields<'_>, scope: Scope) -> Vec<(Property, bool)> {
+        if matches!(scope, Scope::Producer(_)) && fields.choice("command-config") == Some("access")
+        {
+            return Vec::new();
+        }
         self.of_command
             .iter()
             .map(|line| property_of(line, scope))
@@ -110,7 +139,7 @@ pub(crate) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) ->
     let mut by_name: BTreeMap<String, (Property, Source)> = BTreeMap::new();
     let of_file = context
         .files
-        .of_command(scope)
+        .of_command(fields, scope)
         .into_iter()
         .chain(context.files.of(fields, scope))
         .map(|(property, has_value)| (property, Source::File { has_value }));

@@ -17,6 +17,9 @@ use crate::record::effects::CommandKind;
 use crate::record::groups::TransactionCounts;
 use crate::report::text::{apps, flows, workers};
 
+/// The label of what the file of `--command-config` changed.
+pub(super) const SETTINGS: &str = "Settings";
+
 /// The limit on the rules that an application lists.
 const RULES_MAX: usize = 3;
 
@@ -152,6 +155,11 @@ impl Headline {
                 is_alarming: has_partial_counts,
             }),
         );
+        rows.extend((!findings.file_settings.is_empty()).then(|| HeadlineRow {
+            label: SETTINGS,
+            text: crate::digits::joined(&findings.file_settings, "; "),
+            is_alarming: false,
+        }));
         rows.extend(findings.backlogs.iter().map(traffic::backlog));
         rows.extend(findings.apps.iter().flat_map(rules));
         Self {

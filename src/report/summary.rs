@@ -14,7 +14,7 @@ use crate::digits::{capitalize, moment_ms};
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
 use crate::record::event::RunStarted;
-use crate::report::headline::{Headline, HeadlineRow};
+use crate::report::headline::{Headline, HeadlineRow, SETTINGS};
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
 use crate::report::problem::{
@@ -207,7 +207,11 @@ impl Summary<'_> {
             }))
         };
         let mut rows = self.rows(problems);
-        rows.truncate(if omitted < Figures { usize::MAX } else { 1 });
+        if omitted >= Figures {
+            // The plan does not show these settings, and they can be the cause of the problems.
+            let others = rows.split_off(rows.len().min(1));
+            rows.extend(others.into_iter().filter(|row| row.label == SETTINGS));
+        }
         let mut applications = self.applications(problems);
         let (listed, footnotes) = self.listed(problems);
         let mut passed = 0;
@@ -467,12 +471,11 @@ impl Summary<'_> {
             return (Vec::new(), Vec::new());
         }
         let mut listed = self.findings.by_severity();
-        listed.extend(
-            self.findings
-                .incidents
-                .iter()
-                .filter(|incident| incident.cause == Cause::None),
-        );
+        // With acks=0, it is unknown whether the other steps stalled nothing.
+        if self.findings.unacknowledged.is_empty() {
+            let incidents = self.findings.incidents.iter();
+            listed.extend(incidents.filter(|incident| incident.cause == Cause::None));
+        }
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
         listed.order_by_key(|incident| (incident.incident, incident.is_of_group()));
         let stalling = rest

@@ -52,8 +52,10 @@ fn a_file_is_read_however_it_was_saved_and_the_plan_overrides_it() {
     );
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let repeated = format!("# Jürgen\nacks=0\n{PRODUCER}");
+    let latin_1 = [&b"# J\xfcrgen\n"[..], PRODUCER.as_bytes()].concat();
     for file in [
         PRODUCER.as_bytes(),
+        &latin_1,
         windows.as_bytes(),
         &utf16,
         repeated.as_bytes(),
@@ -64,17 +66,6 @@ fn a_file_is_read_however_it_was_saved_and_the_plan_overrides_it() {
             "acks=all batch.size=32768 compression.type=lz4 linger.ms=7"
         );
     }
-}
-
-#[test]
-fn a_file_in_latin_1_is_rejected() {
-    let error = load(PLAN, b"# J\xfcrgen\nacks=0\n")
-        .unwrap_err()
-        .render(false);
-    assert!(
-        error.contains("a.properties: it is not valid UTF-8; save it as UTF-8"),
-        "{error}"
-    );
 }
 
 #[test]

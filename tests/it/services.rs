@@ -3,6 +3,7 @@
 
 mod bench;
 mod cluster;
+mod settings;
 
 use std::collections::BTreeMap;
 use std::process::{Command, Output, Stdio};

@@ -8,6 +8,7 @@ use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 use crate::ordering::CollectTree;
 use crate::record::run::{OPT_LEVEL, UNOPTIMISED};
+use crate::record::unapplied::Unapplied;
 
 /// Varying a key with this prefix may change the Kafka version.
 const KAFKA_KEY: &str = "cluster.kafka";
@@ -33,14 +34,12 @@ pub(super) fn is_usable(run: &RunMetrics) -> bool {
 /// All warnings, in a fixed order.
 pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
-    for setting in variants
-        .iter()
-        .flat_map(|variant| &variant.runs)
-        .flat_map(|run| &run.unapplied)
-    {
-        let warning = setting.summary();
-        if !warnings.contains(&warning) {
-            warnings.push(warning);
+    for run in variants.iter().flat_map(|variant| &variant.runs) {
+        let unapplied = run.unapplied.iter().map(Unapplied::summary);
+        for warning in unapplied.chain(run.file_settings.iter().map(ToString::to_string)) {
+            if !warnings.contains(&warning) {
+                warnings.push(warning);
+            }
         }
     }
     warnings.extend(

@@ -61,6 +61,9 @@ pub(crate) struct RunMetrics {
     /// It is UNKNOWN only because its audit did not finish.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_only_audit: bool,
+    /// What the file of `--command-config` changed in the built-in clients.
+    #[serde(skip)]
+    pub(crate) file_settings: Vec<crate::plan::command::FileSettings>,
     #[serde(skip)]
     pub(crate) harm: RunHarm,
     /// The longest outage of each incident.
@@ -207,6 +210,7 @@ impl RunMetrics {
             unapplied: Vec::new(),
             is_variant_unapplied: false,
             lacks_only_audit: false,
+            file_settings: Vec::new(),
             harm: RunHarm::default(),
             outages_ms: Vec::new(),
             metrics,

@@ -21,21 +21,49 @@ pub(super) struct Outages {
     /// The distribution of their durations. `None` without outages.
     spread: Option<Spread>,
     /// Pairs with an outage.
-    pub(super) stalled: u64,
+    stalled: u64,
     /// Pairs that had no acknowledgement after an outage.
-    pub(super) hanging: u64,
+    hanging: u64,
 }
 
 impl Scope<'_> {
     /// 0 without any outage.
     pub(super) fn outage(&self, point: Point) -> Result<f64, Unknown> {
-        Ok(self
-            .outages()?
-            .spread
-            .map_or(0.0, |spread| float(statistic(spread, point))))
+        let spread = self.outages()?.spread;
+        let ms = spread.map_or(0, |spread| statistic(spread, point));
+        // The outages that were not seen could also lower a percentile.
+        let proven_ms = if point == Point::Max {
+            ms.unsigned_abs()
+        } else {
+            0
+        };
+        self.check_acknowledged(proven_ms)?;
+        Ok(float(ms))
     }
 
-    pub(super) fn outages(&self) -> Result<&Outages, Unknown> {
+    pub(super) fn stalled_pairs(&self) -> Result<u64, Unknown> {
+        let count = self.outages()?.stalled;
+        self.check_acknowledged(count).map(|()| count)
+    }
+
+    pub(super) fn hanging_pairs(&self) -> Result<u64, Unknown> {
+        let count = self.outages()?.hanging;
+        self.check_acknowledged(count).map(|()| count)
+    }
+
+    /// What was seen is only a lower bound if a built-in producer in the scope has `acks=0`.
+    fn check_acknowledged(&self, seen: u64) -> Result<(), Unknown> {
+        let mut unacknowledged = self.measured.analysis.settings.unacknowledged();
+        match unacknowledged.find(|name| self.group.is_none_or(|group| group == *name)) {
+            Some(name) => Err(Unknown::AtLeast {
+                count: seen,
+                why: format!("`{name}` writes with acks=0, so its outages are unknown"),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    fn outages(&self) -> Result<&Outages, Unknown> {
         let selection = self.selection()?;
         let is_hidden = |group: &GroupFinding| {
             self.measured

@@ -223,7 +223,7 @@ fn config(
     let mut own = properties::inline(fields, "config", scope);
     properties::drop_those_of_other_clients(fields, scope, &mut own);
     let mut properties = Vec::new();
-    for (property, _) in files.of_command(scope) {
+    for (property, _) in files.of_command(fields, scope) {
         let key = &property.key;
         if own.iter().any(|later| later.key == *key) {
             continue;

@@ -25,12 +25,13 @@ mod rules;
 mod security;
 mod zookeeper;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use toml::de::DeTable;
 
 use super::Scenario;
+use super::command::FileSettings;
 use super::sections::{AUDIT, CLUSTER, NODES_FILE, PHASES};
 use crate::fault::operation;
 use crate::fault::operation::TimedStep;
@@ -38,8 +39,8 @@ use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
-use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource};
-use crate::properties;
+use crate::model::{AuditSpec, EngineKind, ExistingSpec, Phases, PlanSource};
+use crate::properties::{self, Scope};
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
 
@@ -243,6 +244,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         is_strict: root.choice("checks") == Some("strict"),
         gzip_events: root.choice("event-compression") == Some("gzip"),
         existing,
+        file_settings: Vec::new(),
         node_map,
         watch,
         source,
@@ -253,7 +255,61 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     security::check(&plan.cluster, &cluster_fields);
     ramps::check(&plan, &producer_fields, root.problems);
     record_sizes::check(&plan, &producer_fields);
+    if command_config.is_some() {
+        plan.file_settings = file_settings(
+            &plan,
+            &files,
+            &producer_fields,
+            &consumer_fields,
+            &group_fields,
+        );
+    }
     plan
+}
+
+fn file_settings(
+    plan: &Scenario,
+    files: &properties::Files,
+    producers: &[Fields<'_>],
+    consumers: &[Fields<'_>],
+    groups: &[Fields<'_>],
+) -> Vec<FileSettings> {
+    let mut all = Vec::new();
+    let mut add = |group: &str, config: &BTreeMap<String, String>, fields: &Fields<'_>, scope| {
+        let properties = files.taken_from_command(config, fields, scope);
+        if !properties.is_empty() {
+            all.push(FileSettings {
+                group: group.to_owned(),
+                file: files.command_path.clone(),
+                properties,
+            });
+        }
+    };
+    for (spec, fields) in plan.producers.iter().zip(producers) {
+        add(
+            &spec.name,
+            &spec.config,
+            fields,
+            Scope::Producer(spec.engine),
+        );
+    }
+    for (spec, fields) in plan.consumers.iter().zip(consumers) {
+        add(
+            &spec.name,
+            &spec.config,
+            fields,
+            Scope::Consumer(EngineKind::Java),
+        );
+    }
+    for (spec, fields) in plan.groups.iter().zip(groups) {
+        add(
+            &spec.name,
+            &spec.config,
+            fields,
+            Scope::Consumer(spec.engine),
+        );
+    }
+    all
 }
 
 /// The problems of a file that has only `[[node]]` tables.

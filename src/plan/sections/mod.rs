@@ -594,6 +594,12 @@ const PRODUCER_KEYS: &[Key] = &[
         "Producer configuration, using Java's or librdkafka's property names.",
     ),
     config_file("config-file = \"producer.properties\""),
+    choice(
+        "command-config",
+        &["all", "access"],
+        "command-config = \"access\"",
+        "`access` takes only the TLS and SASL settings from the file of `--command-config`.",
+    ),
     BOOTSTRAP,
     TRANSACTION_KEY,
     OBSERVE,

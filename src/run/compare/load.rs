@@ -130,6 +130,7 @@ pub(super) fn run_metrics(
         lacks_only_audit: verdict::lacks_only_audit(
             replay.findings().reason_codes.iter().map(|code| code.name),
         ),
+        file_settings: replay.findings().file_settings.clone(),
         harm: RunHarm::of(replay.findings()),
         outages_ms: incidents.map(Incident::outage_ms).collect(),
         metrics,

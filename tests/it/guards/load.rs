@@ -101,3 +101,20 @@ async fn ctrl_z_in_a_pipeline_is_answered_on_the_terminal() {
     terminal.assert_end(Some(130), "").await;
     assert!(!fake.folder.path().join("down-0").exists());
 }
+
+#[test]
+fn the_producers_of_watch_suite_and_hunt_take_no_client_settings() {
+    let fake = Fake::start(State::Healthy);
+    // A run is refused if a native producer takes this.
+    std::fs::write(fake.folder.path().join("client"), "partitioner.class=a.B").unwrap();
+    let options = "--command-config client --dry-run";
+    let refusal = fake.output(&format!("bench {options}"), 2);
+    assert!(
+        refusal.contains("cannot apply `partitioner.class`"),
+        "{refusal}"
+    );
+    fake.output(&format!("watch {options}"), 0);
+    for command in ["suite --faults app-kill", "hunt"] {
+        fake.output(&format!("{command} --feed orders {options} -- true"), 0);
+    }
+}

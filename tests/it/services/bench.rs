@@ -150,13 +150,13 @@ fn bench_run_and_compare_give_their_producers_the_settings_of_the_command_config
 }
 
 #[test]
-fn the_canary_gets_the_settings_of_the_command_config_but_waits_for_all_replicas() {
+fn the_canary_takes_no_client_settings_from_the_command_config() {
     let fake = Fake::with_files(&[("client", "compression.type=gzip\nacks=0\n")]);
     fake.output("watch --for 1s --command-config client", 0);
     let batches = fake.take_batches();
     assert!(!batches.is_empty());
     for batch in batches {
-        assert_eq!(batch.compression, Compression::Gzip);
+        assert_eq!(batch.compression, Compression::None);
         // Only a producer with acks=all is idempotent.
         assert_ne!(batch.records[0].producer_id, -1);
     }
