@@ -37,7 +37,7 @@ LOCKED := $(if $(CI),--locked)
 ifdef CI
 export PROPTEST_RNG_SEED ?= 1
 endif
-# Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
+# Tests named as_root_* need mounts, namespaces or other user IDs. CI always runs them; elsewhere only root does.
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
 # The demo and the tests share their dependencies. Without these flags, librdkafka is optimised in every profile.
 # A build machine compiles once, so incremental compilation would only cost it time and memory.
@@ -157,7 +157,7 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 .PHONY: quick
 quick: c-toolchain ## run the tests that do not need Docker, apart from the slowest
 	$(TEST) $(CARGO_TEST_FLAGS) --lib --bins --test hostile --bench '*' --examples
-	$(TEST) $(CARGO_TEST_FLAGS) --test it -- $(addprefix --skip ,$(LONG_IT))
+	$(TEST) $(CARGO_TEST_FLAGS) --test it -- $(addprefix --skip ,$(LONG_IT)) $(SKIP_ROOT)
 
 .PHONY: unit
 unit: c-toolchain ## run the library's unit tests, e.g. make unit ONLY=analyze::incident
@@ -165,7 +165,7 @@ unit: c-toolchain ## run the library's unit tests, e.g. make unit ONLY=analyze::
 
 .PHONY: it
 it: c-toolchain ## run the integration tests that do not need Docker, e.g. make it ONLY=guards
-	$(TEST) --test it -- $(ONLY)
+	$(TEST) --test it -- $(ONLY) $(SKIP_ROOT)
 
 .PHONY: build
 build: c-toolchain ## build the release binary

@@ -11,6 +11,7 @@ mod bounded;
 pub mod cli;
 pub mod clock;
 pub mod cluster;
+mod confinement;
 pub mod digits;
 pub mod engine;
 mod fault;

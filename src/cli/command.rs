@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::relative_paths::path_from;
 use crate::ids::SECURITY_PROTOCOLS;
+use crate::model::AllowedAddress;
 use crate::model::units::show_duration;
 
 #[derive(Debug, clap::Args)]
@@ -27,6 +28,15 @@ pub(super) struct CommandArgs {
         value_parser = clap::value_parser!(u16).range(1..)
     )]
     pub(super) listen: Option<u16>,
+    /// Let the command reach this HOST:PORT or socket without its proxy; repeat for more
+    #[arg(
+        long,
+        value_name = "ADDRESS",
+        requires = "command",
+        value_delimiter = ',',
+        value_parser = crate::grammar::words::allowed_address
+    )]
+    allow_connect: Vec<AllowedAddress>,
     /// The command's security.protocol, such as SASL_SSL
     ///
     /// Its proxy offers this, and authenticates to the cluster itself. With TLS, {ca} in its
@@ -74,6 +84,10 @@ impl CommandArgs {
             .filter_map(|(is_set, key)| is_set.then_some(key))
             .collect();
         text.extend(self.listen.map(|port| format!("listen = {port}\n")));
+        if !self.allow_connect.is_empty() {
+            let addresses = Vec::from_iter(self.allow_connect.iter().map(ToString::to_string));
+            text += &format!("allow-connect = {}\n", toml::Value::from(addresses));
+        }
         if let Some(protocol) = &self.security {
             text += &format!("security = {{ protocol = \"{}\"", protocol.to_uppercase());
             if !self.certificate.is_empty() {

@@ -29,7 +29,7 @@ const HEADINGS: [(&str, &str); 8] = [
     ),
     (
         "Application",
-        "security certificate restart job irregular listen apps reset",
+        "security certificate restart job irregular listen allow-connect apps reset",
     ),
     (
         "Records and flows",

@@ -49,6 +49,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use crate::bounded;
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
+use crate::confinement::reaper;
 use crate::plan::vary::VaryError;
 use crate::plan::{PlanError, check_host_port as host_port};
 use crate::run::RunError;
@@ -69,6 +70,9 @@ pub fn main() -> ExitCode {
     #[cfg(feature = "librdkafka")]
     if std::env::args_os().skip(1).take(2).eq(["member", "--"]) {
         return exit_of_internal(crate::member::program::run());
+    }
+    if std::env::args_os().skip(1).take(2).eq([reaper::NAME, "--"]) {
+        return exit_of_internal(reaper::run());
     }
     if std::env::args_os().skip(1).take(3).eq(bounded::COMMAND) {
         return exit_of_internal(bounded::serve(parse::work));

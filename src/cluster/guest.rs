@@ -15,7 +15,9 @@ use std::time::Duration;
 
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
-use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
+use bollard::models::{
+    ContainerCreateBody, ContainerStateStatusEnum, HostConfig, HostConfigLogConfig,
+};
 use bollard::query_parameters::{
     AttachContainerOptionsBuilder, KillContainerOptionsBuilder, WaitContainerOptionsBuilder,
 };
@@ -27,9 +29,12 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::daemon::{Daemon, engine_error, if_exists, with_timeout};
 use super::owner::{Liveness, Owner};
-use super::{ClusterError, RunId, labels, remove};
+use super::proxy::AppSubnet;
+use super::{ClusterError, RunId, inventory, labels, remove};
+use crate::confinement::processes;
 
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Creates a run's guests: the containers of its clients and applications, beside those of the
 /// nodes.
@@ -110,6 +115,14 @@ impl GuestHost {
     /// The container engine.
     pub(crate) fn daemon(&self) -> &Daemon {
         &self.daemon
+    }
+
+    /// The handle of a container that another program has created for the run.
+    pub(super) fn remover_of(&self, id: String) -> GuestRemover {
+        GuestRemover {
+            host: self.clone(),
+            name: id,
+        }
     }
 
     /// Creates and starts a guest. A failure leaves nothing behind. A cancellation may leave a
@@ -252,13 +265,28 @@ impl GuestHost {
         }))
     }
 
-    pub(super) fn body(&self, request: &GuestRequest) -> ContainerCreateBody {
+    /// The labels of a guest of this group.
+    pub(crate) fn labels(&self, group: &str) -> HashMap<String, String> {
         let mut labels = labels::of_run(&self.run, &Owner::current());
-        labels.insert(labels::CLIENTS_OF.to_owned(), request.group.clone());
+        labels.insert(labels::CLIENTS_OF.to_owned(), group.to_owned());
+        labels
+    }
+
+    /// The container that another program has created with the [`Self::labels`] of this group.
+    pub(crate) async fn find(&self, group: &str) -> Result<Option<GuestRemover>, ClusterError> {
+        let listed = inventory::of_run(&self.daemon, self.run.as_str());
+        let all = with_timeout(REMOVE_TIMEOUT, "list the containers", listed).await?;
+        let found = all.containers.into_iter().find(|container| {
+            container.labels.get(labels::CLIENTS_OF).map(String::as_str) == Some(group)
+        });
+        Ok(found.map(|container| self.remover_of(container.id)))
+    }
+
+    pub(super) fn body(&self, request: &GuestRequest) -> ContainerCreateBody {
         ContainerCreateBody {
             image: Some(request.image.clone()),
             env: Some(request.environment.clone()),
-            labels: Some(labels),
+            labels: Some(self.labels(&request.group)),
             attach_stdin: Some(true),
             attach_stdout: Some(true),
             attach_stderr: Some(true),
@@ -322,6 +350,16 @@ pub(crate) struct GuestRemover {
     name: String,
 }
 
+#[derive(Clone, Debug)]
+pub(crate) struct RunningContainer {
+    pub(crate) id: String,
+    /// The ID of its first process. `None` if the engine's process IDs are not those of this
+    /// machine.
+    pub(crate) pid: Option<i32>,
+    /// `None`: it is on the host's network.
+    pub(crate) subnet: Option<AppSubnet>,
+}
+
 impl GuestEnd {
     /// Waits for the guest to exit. Returns its exit code, if known.
     pub(crate) async fn exit_code(&mut self) -> Option<i64> {
@@ -357,16 +395,31 @@ impl GuestRemover {
         self.signal(own.as_deref().unwrap_or("SIGTERM")).await
     }
 
-    /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not
-    /// those of this machine.
-    pub(crate) async fn pid(&self) -> Option<i32> {
-        let container = self.host.daemon.inspect(&self.name).await.ok()?;
-        let pid = i32::try_from(container.state?.pid?).ok()?;
-        tokio::fs::read_to_string(format!("/proc/{pid}/cgroup"))
-            .await
-            .ok()?
-            .contains(&container.id?)
-            .then_some(pid)
+    /// Waits until it has started. `None` if it has ended, or the engine does not respond.
+    pub(crate) async fn running(&self) -> Option<RunningContainer> {
+        let container = loop {
+            let container = self.host.daemon.inspect(&self.name).await.ok()?;
+            if container.state.as_ref()?.status != Some(ContainerStateStatusEnum::CREATED) {
+                break container;
+            }
+            tokio::time::sleep(START_POLL_INTERVAL).await;
+        };
+        let state = container
+            .state
+            .filter(|state| state.running == Some(true))?;
+        let id = container.id?;
+        let pid = state.pid.and_then(|pid| i32::try_from(pid).ok());
+        let networks = container.network_settings?.networks.unwrap_or_default();
+        let subnet = networks.values().find_map(|network| {
+            let address = network.ip_address.as_ref()?;
+            let cidr = format!("{address}/{}", network.ip_prefix_len?);
+            AppSubnet::parse(&cidr, network.gateway.as_deref())
+        });
+        Some(RunningContainer {
+            pid: pid.filter(|pid| processes::is_in_container(*pid, &id)),
+            id,
+            subnet,
+        })
     }
 
     /// Freezes or thaws all its processes.

@@ -17,6 +17,7 @@ pub(crate) mod fixtures;
 pub mod generator;
 mod group;
 pub(crate) mod java;
+pub(crate) mod launcher;
 #[cfg(feature = "librdkafka")]
 pub(crate) mod librdkafka;
 mod members;

@@ -233,8 +233,13 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Box::pin(async {})
     }
 
-    /// Disconnects what `set_up` has started, so that it creates no topic or group while those of
-    /// the run are deleted.
+    /// Resolves with the error once one of its programs has tried to leave its confinement.
+    fn violation(&self) -> BoxFuture<'_, String> {
+        Box::pin(std::future::pending())
+    }
+
+    /// Ends its programs, so that they create no topic, group or transaction while those of the run
+    /// are removed.
     fn tear_down<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }

@@ -5,6 +5,7 @@ use super::NAME_BYTES_MAX;
 use super::problem::{Collector, Problem};
 use super::raw::At;
 use crate::ids::HostPort;
+use crate::model::AllowedAddress;
 use crate::model::Comparison;
 
 /// A name that is valid for a Kafka topic, a client id and a directory.
@@ -73,6 +74,18 @@ pub(crate) fn host_port(text: &str) -> Option<HostPort> {
     let valid = !host.is_empty() && !host.contains(char::is_whitespace);
     let port = port.parse::<u16>().ok().filter(|port| *port > 0)?;
     valid.then(|| HostPort::new(host, port))
+}
+
+/// An entry of `allow-connect`. The error is a hint.
+pub(crate) fn allowed_address(text: &str) -> Result<AllowedAddress, String> {
+    if text.starts_with('/') {
+        return Ok(AllowedAddress::Unix(text.into()));
+    }
+    // A list would otherwise pass for one host name.
+    let address = host_port(text).filter(|address| !address.host.contains([',', '*']));
+    address.map(AllowedAddress::Tcp).ok_or_else(|| {
+        "write one HOST:PORT, such as source:9092, or the absolute path of a socket".to_owned()
+    })
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! The `[[apps]]` section.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::ids::TopicName;
+use crate::ids::{HostPort, TopicName};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Program {
@@ -14,6 +16,23 @@ pub(crate) struct Program {
     pub(crate) directory: Option<String>,
     /// The parts of `command` and `env` that must appear in no output.
     pub(crate) secrets: Vec<String>,
+    pub(crate) allowed_addresses: Vec<AllowedAddress>,
+}
+
+/// An entry of `allow-connect`, which the program reaches without its proxy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum AllowedAddress {
+    Tcp(HostPort),
+    Unix(PathBuf),
+}
+
+impl fmt::Display for AllowedAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tcp(address) => address.fmt(f),
+            Self::Unix(path) => path.display().fmt(f),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

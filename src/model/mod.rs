@@ -33,7 +33,7 @@ pub mod units;
 mod window;
 
 pub(crate) use apps::{
-    AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage,
+    AllowedAddress, AppSecurity, AppSpec, ClientAccess, ComposeService, Feature, Program, Usage,
 };
 pub(crate) use bootstrap::BootstrapServer;
 pub(crate) use client_links::ClientLinks;

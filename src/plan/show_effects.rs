@@ -18,7 +18,16 @@ pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
             .as_ref()
             .map(|directory| format!("  directory {directory:?}")),
     );
+    if !program.allowed_addresses.is_empty() {
+        let addresses = allowed_addresses(program);
+        lines.push(format!("  may connect to {addresses:?} without its proxy"));
+    }
     lines
+}
+
+pub(super) fn allowed_addresses(program: &Program) -> Vec<String> {
+    let addresses = program.allowed_addresses.iter();
+    addresses.map(ToString::to_string).collect()
 }
 
 pub(crate) fn text(effects: &FlowsAndCommands) -> Vec<String> {

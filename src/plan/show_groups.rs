@@ -165,6 +165,9 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         }
         compose
     });
+    if !app.program.allowed_addresses.is_empty() {
+        value["allow_connect"] = json!(super::show_effects::allowed_addresses(&app.program));
+    }
     if !app.existing_topics.is_empty() {
         value["existing_topics"] = json!(app.existing_topics);
     }

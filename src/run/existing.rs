@@ -407,10 +407,9 @@ impl Existing {
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         check_steps(plan)?;
-        super::broker_addresses::check(
-            plan,
-            &[self.endpoint.bootstrap.clone(), self.survey.listeners()].concat(),
-        )?;
+        let brokers = [self.endpoint.bootstrap.clone(), self.survey.listeners()].concat();
+        crate::engine::launcher::policy::check(plan, &brokers)
+            .map_err(|error| ClusterError::misuse(error.to_string()))?;
         if let Some((name, _)) = self
             .needing_tokens(plan)
             .into_iter()

@@ -21,7 +21,6 @@
 
 mod audit;
 mod bench;
-mod broker_addresses;
 mod broker_config;
 mod broker_warnings;
 mod brokers;

@@ -10,6 +10,7 @@ mod load;
 mod logs;
 #[path = "../support/guards/mod.rs"]
 mod matrix;
+mod programs;
 mod restoring;
 mod rules;
 mod secrets;

@@ -31,7 +31,7 @@ const COMMON: [&str; 12] = [
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below
 /// it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 37] = [
+const ALLOWED: [(&str, &[&str]); 38] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
@@ -44,6 +44,7 @@ const ALLOWED: [(&str, &[&str]); 37] = [
     ("retry", &[]),
     ("sorted_map", &[]),
     ("varint", &[]),
+    ("confinement", &[]),
     ("kafka", &[]),
     ("model", &[]),
     ("record", &["kafka::wire::error"]),
@@ -58,7 +59,7 @@ const ALLOWED: [(&str, &[&str]); 37] = [
             "kafka::wire::step_marker",
         ],
     ),
-    ("cluster", &["kafka", "model"]),
+    ("cluster", &["confinement", "kafka", "model"]),
     ("audit", &["kafka", "load", "model", "record"]),
     (
         "judge",
@@ -140,6 +141,7 @@ const ALLOWED: [(&str, &[&str]); 37] = [
             "properties",
             "plan::Scenario",
             "cluster",
+            "confinement",
             "member",
         ],
     ),
@@ -238,6 +240,7 @@ const ALLOWED: [(&str, &[&str]); 37] = [
             "probe",
             "kafka",
             "member",
+            "confinement::reaper",
             "worker",
             "record::run::low_opt_level",
         ],

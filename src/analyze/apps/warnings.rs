@@ -121,7 +121,7 @@ impl Analysis {
                 let grace = seconds(kill.grace_us);
                 format!(
                     "`{name}/{}` did not exit within {grace} s of its stop signal at the end of \
-                     the run, and was killed",
+                     the run, and was sent SIGKILL",
                     kill.instance
                 )
             }));

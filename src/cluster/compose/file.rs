@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Map, Value, json};
 
+use crate::confinement::addresses::Invocation;
 use crate::model::ComposeService;
 use crate::ordering::{CollectTree, Tree};
 
@@ -161,6 +162,18 @@ pub(super) fn is_one_off(model: &Value, name: &str) -> bool {
     services(model).any(|(_, service)| {
         service["depends_on"][name]["condition"] == "service_completed_successfully"
     })
+}
+
+/// Sets these variables of a service, and its command unless that is empty.
+pub(super) fn apply(service: &mut Value, invocation: &Invocation) {
+    let escaped = |text: &String| Value::from(text.replace('$', "$$"));
+    for (name, value) in &invocation.variables {
+        service["environment"][name] = escaped(value);
+    }
+    if !invocation.command.is_empty() {
+        service["entrypoint"] = invocation.command.iter().map(escaped).collect();
+        service["command"] = json!([]);
+    }
 }
 
 /// Gives the other services the bootstrap servers: in a variable, for the placeholder, and in place

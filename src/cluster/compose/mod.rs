@@ -24,9 +24,8 @@ use bollard::query_parameters::InspectNetworkOptions;
 
 pub(crate) use self::definition::{Definition, Unusable};
 use self::inline::InlineFile;
-use self::program::COMMAND_TIMEOUT;
-pub(crate) use self::services::ServiceAccess;
-use self::services::{inspect, until_ready};
+pub(crate) use self::services::{CreatedService, CreatedServices, ServiceAccess};
+use self::services::{inspect, invocation_of};
 use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest, share};
 use super::owner::Owner;
@@ -34,6 +33,7 @@ use super::proxy::name_server::{DNS_PORT, NameServer};
 use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::{CleanupGuard, LastResort};
 use super::{ClusterError, GuestHost, RunId, labels};
+use crate::confinement::addresses::{BrokerFinder, Invocation};
 use crate::model::ComposeService;
 use crate::ordering::Tree;
 
@@ -75,15 +75,16 @@ impl Project {
         format!("chaos-{run}-app{index}")
     }
 
-    /// Starts the other services and waits until they are ready. With `listens`, the broker's host
-    /// name resolves to the proxy.
+    /// Creates the containers of the other services, with their proxy in place of the brokers that
+    /// `finder` recognises. With `listens`, the broker's host name resolves to the proxy.
     pub(crate) async fn create(
         host: GuestHost,
         run: &RunId,
         (spec, definition): (&ComposeService, Definition),
         listens: bool,
         start_proxy: StartProxy<'_>,
-    ) -> Result<Self, String> {
+        finder: &BrokerFinder,
+    ) -> Result<(Self, CreatedServices), String> {
         let daemon = host.daemon();
         let name = run.network_name();
         let Definition {
@@ -110,6 +111,7 @@ impl Project {
             .then(|| start_proxy(subnet))
             .transpose()
             .map_err(no_proxy)?;
+        let mut created = Vec::new();
         if let Some((proxy, access)) = &proxy {
             if let Some(directory) = access.shared_directory() {
                 daemon
@@ -117,43 +119,37 @@ impl Project {
                     .await
                     .map_err(|error| error.to_string())?;
             }
-            let servers = Vec::from_iter(
-                proxy
-                    .bootstrap(None)
-                    .map_err(no_proxy)?
-                    .iter()
-                    .map(ToString::to_string),
-            );
+            let servers = proxy.bootstrap(None).map_err(no_proxy)?;
+            // Only the containers show what the images add to the file.
+            let mut invocations = Vec::new();
+            for other in &spec.with {
+                let invocation = invocation_of(&inspect(daemon, run, other).await?);
+                let redirected = finder.redirect(&invocation, &servers);
+                file::apply(&mut private["services"][other], &redirected);
+                invocations.push(invocation);
+            }
+            let servers = Vec::from_iter(servers.iter().map(ToString::to_string));
             file::connect_to_kafka(&mut private, spec, &servers);
             services::give_access(&mut private, spec, &**access);
             // Compose would replace their containers by itself, but the new ones would not own
             // their anonymous volumes.
             for command in [
                 &["rm", "--force", "--volumes", "--"][..],
-                &["up", "--detach", "--"],
+                &["up", "--no-start", "--"],
             ] {
-                let command = Vec::from_iter(
-                    command
-                        .iter()
-                        .copied()
-                        .chain(spec.with.iter().map(String::as_str)),
-                );
+                let others = Vec::from_iter(spec.with.iter().map(String::as_str));
+                let command = [command, &others].concat();
                 compose.apply(&name, &private, &command).await?;
             }
-        }
-        for other in &spec.with {
-            let is_one_off = file::is_one_off(&original, other);
-            let ready = tokio::time::timeout(
-                COMMAND_TIMEOUT,
-                until_ready(daemon, run, other, is_one_off, &declared_secrets),
-            )
-            .await;
-            ready.map_err(|_| {
-                format!(
-                    "the service `{other}` is not ready after {} s",
-                    COMMAND_TIMEOUT.as_secs()
-                )
-            })??;
+            for (other, invocation) in spec.with.iter().zip(invocations) {
+                let id = inspect(daemon, run, other).await?.id.unwrap_or_default();
+                created.push(CreatedService {
+                    name: other.clone(),
+                    invocation,
+                    container: host.remover_of(id),
+                    is_one_off: file::is_one_off(&original, other),
+                });
+            }
         }
         let mut template = template(inspect(daemon, run, &spec.service).await?, &spec.service)?;
         let subnet = subnet.filter(|_| has_network(&private["services"][&spec.service]));
@@ -172,7 +168,7 @@ impl Project {
             .filter(|other| !file::is_one_off(&original, other))
             .cloned()
             .collect();
-        Ok(Self {
+        let project = Self {
             host,
             template,
             inline_files,
@@ -183,7 +179,13 @@ impl Project {
             services,
             _cleanup: cleanup,
             proxy,
-        })
+        };
+        let services = CreatedServices {
+            created,
+            compose,
+            model: private,
+        };
+        Ok((project, services))
     }
 
     /// Gives the service a name server. Its containers reach this machine only at gateways, so each
@@ -233,13 +235,19 @@ impl Project {
         exits
     }
 
-    /// A variable of the service's environment.
-    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
-        self.template
-            .env
-            .iter()
-            .flatten()
-            .find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
+    /// The service's own command and variables.
+    pub(crate) fn invocation(&self) -> Invocation {
+        Invocation::of_container(
+            self.template.entrypoint.as_deref(),
+            self.template.cmd.as_deref(),
+            self.template.env.as_deref(),
+        )
+    }
+
+    /// Where the service reaches its proxy.
+    pub(crate) fn proxy_host(&self) -> std::net::Ipv4Addr {
+        self.subnet
+            .map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
     }
 
     pub(crate) fn secrets(&self) -> Vec<String> {

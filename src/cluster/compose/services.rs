@@ -8,11 +8,14 @@ use bollard::query_parameters::{InspectContainerOptions, LogsOptionsBuilder};
 use futures_util::TryStreamExt;
 use serde_json::{Value, json};
 
+use super::Project;
 use super::definition::Definition;
 use super::file::change_strings;
-use super::program::unescaped;
+use super::program::{COMMAND_TIMEOUT, Compose, unescaped};
 use crate::cluster::daemon::Daemon;
+use crate::cluster::guest::GuestRemover;
 use crate::cluster::{RunId, inventory};
+use crate::confinement::addresses::Invocation;
 use crate::masking::Masker;
 use crate::model::{ComposeService, secret};
 use crate::ordering::CollectTree;
@@ -30,6 +33,59 @@ pub(crate) trait ServiceAccess: Send + Sync {
     fn shared_directory(&self) -> Option<&Path>;
     /// Replaces the placeholders for the files in that directory.
     fn with_paths(&self, text: String) -> String;
+}
+
+/// A service whose container has not started yet.
+#[derive(Debug)]
+pub(crate) struct CreatedService {
+    pub(crate) name: String,
+    /// As the user has defined it.
+    pub(crate) invocation: Invocation,
+    pub(crate) container: GuestRemover,
+    pub(super) is_one_off: bool,
+}
+
+/// It has no `Debug`, because the model holds the services' environment.
+pub(crate) struct CreatedServices {
+    pub(crate) created: Vec<CreatedService>,
+    pub(super) compose: Compose,
+    pub(super) model: Value,
+}
+
+impl CreatedServices {
+    /// Starts them, and waits until they are ready.
+    pub(crate) async fn start(self, project: &Project) -> Result<(), String> {
+        if self.created.is_empty() {
+            return Ok(());
+        }
+        // New containers would not be the ones that are watched.
+        let mut command = vec!["up", "--detach", "--no-recreate", "--"];
+        command.extend(self.created.iter().map(|service| service.name.as_str()));
+        let name = project.run.network_name();
+        self.compose.apply(&name, &self.model, &command).await?;
+        for CreatedService {
+            name, is_one_off, ..
+        } in &self.created
+        {
+            let daemon = project.host.daemon();
+            let secrets = &project.declared_secrets;
+            let ready = until_ready(daemon, &project.run, name, *is_one_off, secrets);
+            let seconds = COMMAND_TIMEOUT.as_secs();
+            tokio::time::timeout(COMMAND_TIMEOUT, ready)
+                .await
+                .map_err(|_| format!("the service `{name}` is not ready after {seconds} s"))??;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn invocation_of(container: &ContainerInspectResponse) -> Invocation {
+    let config = container.config.clone().unwrap_or_default();
+    Invocation::of_container(
+        config.entrypoint.as_deref(),
+        config.cmd.as_deref(),
+        config.env.as_deref(),
+    )
 }
 
 fn variable(service: &Value, name: &str) -> Option<String> {
@@ -106,7 +162,7 @@ pub(super) async fn inspect(
 
 /// Waits until a service has exited with 0, or else runs and is healthy. `compose up --wait` would
 /// fail at any exit.
-pub(super) async fn until_ready(
+async fn until_ready(
     daemon: &Daemon,
     run: &RunId,
     service: &str,

@@ -17,7 +17,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
-use super::Launcher;
 use super::name_server::{DNS_PORT, NameServer, RESOLV_CONF};
 use crate::cluster::RunId;
 use crate::cluster::temporary::{Readers, TemporaryDirectory};
@@ -52,7 +51,6 @@ pub(crate) async fn check_dns_faults() -> io::Result<()> {
         None,
         NameServer::on_loopback(DNS_PORT)?.address.ip(),
         Path::new("."),
-        &Launcher::default(),
     )
     .await
     .map(drop)
@@ -76,13 +74,11 @@ async fn is_mounted(holder: &mut Child) -> bool {
 }
 
 impl PrivateResolver {
-    /// `directory` becomes the working directory of its processes, which must come from the same
-    /// `launcher`.
+    /// `directory` becomes the working directory of its processes.
     pub(crate) async fn start(
         run: Option<&RunId>,
         server: IpAddr,
         directory: &Path,
-        launcher: &Launcher,
     ) -> io::Result<Self> {
         let files = TemporaryDirectory::create(run, Readers::User)?;
         let changes = [
@@ -126,9 +122,8 @@ impl PrivateResolver {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        let mut holder = launcher
-            .spawn(command)
-            .await
+        let mut holder = command
+            .spawn()
             .map_err(|error| denied(&format!("unshare: {error}")))?;
         let (pid, output) = holder
             .id()
@@ -154,21 +149,17 @@ impl PrivateResolver {
         }
     }
 
-    /// The program replaces `nsenter`, so signals and exit codes are its own.
-    pub(crate) fn command(&self, program: &str) -> Command {
+    /// The words to put before a command. The program replaces `nsenter`, so signals and exit codes
+    /// are its own.
+    pub(crate) fn wrapper(&self) -> Vec<String> {
         // The application's own PATH may lack it.
-        let mut command =
-            Command::new(which::which("nsenter").unwrap_or_else(|_| "nsenter".into()));
-        command.args(unless_root(["--user", "--preserve-credentials"]));
-        command.args([
-            "--mount",
-            "--wd",
-            "--target",
-            &self.pid.to_string(),
-            "--",
-            program,
-        ]);
-        command
+        let nsenter = which::which("nsenter").unwrap_or_else(|_| "nsenter".into());
+        let nsenter = nsenter.to_string_lossy();
+        let pid = self.pid.to_string();
+        let mut words = vec![&*nsenter];
+        words.extend(unless_root(["--user", "--preserve-credentials"]));
+        words.extend(["--mount", "--wd", "--target", &pid, "--"]);
+        words.into_iter().map(str::to_owned).collect()
     }
 }
 

@@ -41,6 +41,11 @@ impl AppSubnet {
             || source().is_ok_and(|source| source.ip() == peer)
     }
 
+    /// Whether a container of the network can have this address.
+    pub(crate) fn has_container(self, address: IpAddr) -> bool {
+        self.contains(address) && address != self.gateway
+    }
+
     fn contains(self, peer: IpAddr) -> bool {
         matches!(
             peer, IpAddr::V4(peer) if (peer.to_bits() ^ self.gateway.to_bits()) & self.mask == 0

@@ -2,7 +2,6 @@
 //! steps.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -13,15 +12,15 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::{SetOnce, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::output::{LINE_BYTES_MAX, OutputLog};
-use super::process::{AppHandle, AppProcess, LaunchEnv};
 use super::{failed, verifiable};
 use crate::clock::{Clock, Moment};
 use crate::digits::counted;
 use crate::engine::EngineError;
+use crate::engine::launcher::{LaunchEnv, Process, ProcessHandle};
 use crate::engine::program_proxy::DeniedWrite;
 use crate::engine::traffic::Wire;
 use crate::judge::Input;
@@ -34,7 +33,7 @@ const ACTS_MAX: usize = 16;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A process that has left the process group can keep the output open.
+/// A daemon that the program has used can keep the output open.
 const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long the exit of a process waits for all of its output to be saved. A step or a restart can
@@ -70,8 +69,6 @@ pub(super) struct App {
     has_cut_event: AtomicBool,
     /// Gets the group member that a restarted process has left behind.
     pub(super) abandoned_members: OnceLock<mpsc::UnboundedSender<Membership>>,
-    /// The broker that it has connected to without its proxy.
-    pub(super) bypassed_to: SetOnce<SocketAddr>,
     denied_write: Arc<DeniedWrite>,
 }
 
@@ -100,7 +97,6 @@ impl App {
             lines_left_out: AtomicU64::new(0),
             has_cut_event: AtomicBool::new(false),
             abandoned_members: OnceLock::new(),
-            bypassed_to: SetOnce::new(),
             denied_write,
         }
     }
@@ -142,31 +138,11 @@ impl App {
 
     /// Resolves if it tries to reach what the user has not allowed.
     pub(super) async fn refusal(&self) -> EngineError {
-        tokio::select! {
-            broker = self.bypassed_to.wait() => {
-                let what = format!(
-                    "it connected to the broker at {broker} without its proxy, and was killed"
-                );
-                let hint = "check the topics and groups that it uses, and make it read \
-                            KAFKA_BOOTSTRAP_SERVERS or {bootstrap}";
-                failed(&self.spec, format!("{what}\n  {hint}"), false)
-            }
-            topic = self.denied_write.wait() => {
-                let what = format!("its write to the existing topic `{topic}` was denied");
-                let hint = "to allow that, add --allow-writes; to give the run a topic of that \
-                            name, move it from `existing-topics` to a [[topic]]";
-                failed(&self.spec, format!("{what}\n  {hint}"), true)
-            }
-        }
-    }
-
-    /// Does not wait for the instances to exit.
-    pub(super) fn kill_all(self: &Arc<Self>) {
-        self.is_ending.store(true, Ordering::Relaxed);
-        for instance in self.live_instances() {
-            // It fails only if the instance is exiting.
-            let _ = Arc::clone(self).act(instance, Act::Kill);
-        }
+        let topic = self.denied_write.wait().await;
+        let what = format!("its write to the existing topic `{topic}` was denied");
+        let hint = "to allow that, add --allow-writes; to give the run a topic of that name, move \
+                    it from `existing-topics` to a [[topic]]";
+        failed(&self.spec, format!("{what}\n  {hint}"), true)
     }
 
     pub(super) fn size(&self) -> u32 {
@@ -282,11 +258,9 @@ impl App {
         let mut on_exit = Vec::new();
         let launch = self.launches.fetch_add(1, Ordering::Relaxed);
         let launched = match self.wire.bootstrap(Some(instance)) {
-            Ok(bootstrap) => {
-                AppProcess::launch(&self.spec, &self.env, (instance, launch), &bootstrap)
-                    .await
-                    .map_err(|error| error.to_string())
-            }
+            Ok(bootstrap) => Process::of_app(&self.spec, &self.env, (instance, launch), &bootstrap)
+                .await
+                .map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
         // A step that was cancelled no longer listens.
@@ -390,10 +364,10 @@ impl App {
     async fn monitor(
         &self,
         instance: u32,
-        AppProcess {
+        Process {
             output: mut chunks,
             handle,
-        }: AppProcess,
+        }: Process,
         acts: mpsc::Receiver<(Act, Reply)>,
         log: &OutputLog,
         on_exit: &mut Vec<Reply>,
@@ -422,12 +396,11 @@ impl App {
         }
     }
 
-    /// Applies actions until the process exits, and returns the exit code. The rest of its process
-    /// group ends with the handle.
+    /// Applies actions until its processes have ended, and returns the exit code.
     async fn control(
         &self,
         instance: u32,
-        mut handle: AppHandle,
+        mut handle: ProcessHandle,
         mut acts: mpsc::Receiver<(Act, Reply)>,
         log: &OutputLog,
         on_exit: &mut Vec<Reply>,

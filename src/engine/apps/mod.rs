@@ -5,12 +5,9 @@
 
 mod actions;
 mod app;
-mod bypass;
 pub(super) mod output;
 mod outside_state;
-pub(super) mod process;
 mod resources;
-mod security;
 pub(super) mod settle;
 mod verifiable;
 mod witness;
@@ -27,11 +24,11 @@ use tokio::sync::mpsc;
 
 use self::actions::RuleExecutor;
 use self::app::App;
-use self::process::LaunchEnv;
-use self::security::ProgramAccess;
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
 use super::effects::FlowWorkload;
+use super::launcher::security::{self, ProgramAccess};
+use super::launcher::{self, LaunchEnv};
 use super::traffic::{self, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Remarks, SetupContext, Starting, Workload, Workloads};
@@ -40,9 +37,11 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::compose::{Definition, Project, Unusable};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::proxy::name_server::{DNS_PORT, NameServer};
-use crate::cluster::proxy::{KafkaProxy, Launcher, PrivateResolver, ProxyConfig, check_dns_faults};
+use crate::cluster::proxy::{KafkaProxy, PrivateResolver, ProxyConfig, check_dns_faults};
 use crate::cluster::runtime::Capability;
 use crate::cluster::{GuestHost, RunId, bootstrap};
+use crate::confinement::addresses::Invocation;
+use crate::digits::listed;
 use crate::ids::{BrokerId, HostPort};
 use crate::judge::{Ending, Input, Settings};
 use crate::kafka::admin::Admin;
@@ -131,7 +130,7 @@ async fn serve_names(
         return Ok(names);
     }
     let names = NameServer::on_loopback(DNS_PORT)?;
-    if let Some(guests) = env.guests.take() {
+    if let Some(guests) = env.guests.take_if(|_| spec.is_container()) {
         env.guests = Some(guests.resolving_with(Some(names.address)));
     } else {
         let directory = spec
@@ -139,10 +138,8 @@ async fn serve_names(
             .directory
             .as_ref()
             .map_or_else(|| ".".into(), |directory| env.directory.join(directory));
-        env.resolver = Some(
-            PrivateResolver::start(Some(run), names.address.ip(), &directory, &env.launcher)
-                .await?,
-        );
+        env.resolver =
+            Some(PrivateResolver::start(Some(run), names.address.ip(), &directory).await?);
     }
     Ok(Arc::new(names))
 }
@@ -152,7 +149,7 @@ impl Apps<'_> {
         &self,
         index: usize,
         context: SetupContext<'_>,
-    ) -> Result<Option<Project>, EngineError> {
+    ) -> Result<Option<Arc<Project>>, EngineError> {
         let spec = &self.plan.apps[index];
         let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else {
             return Ok(None);
@@ -196,36 +193,31 @@ impl Apps<'_> {
             ))
         };
         let host = GuestHost::new(host.daemon().clone(), run.clone());
-        let project = Project::create(
+        let mut env = LaunchEnv::of(self.plan, context, &self.shared.launcher);
+        let created = Project::create(
             host,
             &run,
             (compose, definition),
             spec.listen.is_some(),
             &start_proxy,
+            &env.finder(&spec.program, Some(spec)),
         )
         .await;
-        let mut project = project.map_err(|reason| failed(spec, reason, false))?;
+        let (mut project, services) = created.map_err(|reason| failed(spec, reason, false))?;
         if self.plan.access_of(&spec.name).uses_names {
             project
                 .serve_names()
                 .await
                 .map_err(|reason| failed(spec, reason, false))?;
         }
-        Ok(Some(project))
-    }
-
-    /// The listeners that applications must not reach without their proxies. A cluster that chaos
-    /// has started has none.
-    fn existing_brokers(&self, context: SetupContext<'_>) -> Vec<HostPort> {
-        if self.plan.existing.is_none() {
-            return Vec::new();
+        let project = Arc::new(project);
+        env.project = Some(Arc::clone(&project));
+        for service in &services.created {
+            env.adopt_service(spec, service).await;
         }
-        context
-            .cluster
-            .nodes()
-            .iter()
-            .filter_map(|node| node.client_listener.clone())
-            .collect()
+        let started = services.start(&project).await;
+        started.map_err(|reason| failed(spec, reason, false))?;
+        Ok(Some(project))
     }
 
     fn launched(&self) -> &[Arc<App>] {
@@ -241,8 +233,8 @@ impl Apps<'_> {
     ) -> Result<Arc<App>, EngineError> {
         let spec = &self.plan.apps[index];
         let SetupContext { cluster, clock, .. } = context;
-        let guests = spec.image.as_ref().and_then(|_| cluster.guests());
-        if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
+        let mut env = LaunchEnv::of(self.plan, context, &self.shared.launcher);
+        if let Some((host, image)) = env.guests.as_ref().zip(spec.image.as_ref()) {
             let missing = |error| {
                 failed(
                     spec,
@@ -250,13 +242,18 @@ impl Apps<'_> {
                     false,
                 )
             };
-            host.daemon()
-                .client()
-                .inspect_image(image)
-                .await
-                .map_err(missing)?;
+            let found = host.daemon().client().inspect_image(image).await;
+            let image = found.map_err(missing)?.config.unwrap_or_default();
+            env.inherited = Invocation::of_container(
+                image.entrypoint.as_deref(),
+                image.cmd.as_deref(),
+                image.env.as_deref(),
+            );
         }
-        let project = self.projects.lock().get(&index).cloned();
+        env.project = self.projects.lock().get(&index).cloned();
+        if let Some(project) = &env.project {
+            env.inherited = project.invocation();
+        }
         let rules: Vec<_> = self
             .plan
             .rules
@@ -269,7 +266,7 @@ impl Apps<'_> {
         let denied_write = Arc::default();
         let (triggers, triggered) = mpsc::unbounded_channel();
         let mut config = ProxyConfig {
-            subnet: project.as_ref().and_then(|project| project.subnet),
+            subnet: env.project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
             rules: traffic::proxy_rules(&rules)
                 .ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
@@ -282,24 +279,6 @@ impl Apps<'_> {
                 Arc::clone(&denied_write),
             )
         };
-        let mut env = LaunchEnv {
-            guests,
-            project,
-            ..LaunchEnv::of(self.plan, context)
-        };
-        let blocked_ports = bypass::blockable_ports(spec, &self.existing_brokers(context));
-        if !blocked_ports.is_empty() {
-            let not_blocked = |error| {
-                failed(
-                    spec,
-                    format!("cannot block the brokers' ports for it: {error}"),
-                    false,
-                )
-            };
-            env.launcher = Launcher::blocking(blocked_ports)
-                .await
-                .map_err(not_blocked)?;
-        }
         if self.plan.access_of(&spec.name).uses_names {
             config.names = Some(
                 serve_names(spec, context.run, &mut env)
@@ -308,17 +287,9 @@ impl Apps<'_> {
             );
         }
         if let Some(security) = &spec.security {
-            let inherited = |name: &str| match &env.project {
-                Some(project) => project.variable(name).map(str::to_owned),
-                None if spec.is_container() => None,
-                None => std::env::var(name).ok(),
-            };
             let own = |name: &str| {
-                spec.program
-                    .env
-                    .get(name)
-                    .cloned()
-                    .or_else(|| inherited(name))
+                let planned = spec.program.env.get(name).map(String::as_str);
+                planned.or(env.inherited.get(name)).map(str::to_owned)
             };
             config.security = cluster.access().clients;
             let access = ProgramAccess::of_proxy(
@@ -377,6 +348,7 @@ impl Workload for Apps<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         let directory = self.plan.directory();
         let mut warnings = Vec::new();
+        launcher::policy::check(self.plan, &[])?;
         for spec in &self.plan.apps {
             let certificate = spec.security.as_ref().map_or(Ok(None), |security| {
                 security::own_certificate(security, &directory)
@@ -402,7 +374,7 @@ impl Workload for Apps<'_> {
                 ));
             }
             if !spec.is_container() {
-                process::check_program(&spec.program, &directory)
+                launcher::check_program(&spec.program, &directory)
                     .map_err(|reason| failed(spec, reason, true))?;
             }
             if let Some(file) = spec
@@ -432,11 +404,18 @@ impl Workload for Apps<'_> {
                     remarks
                         .notes
                         .push(program_proxy::reach(self.plan, &format!("`{}`", spec.name)));
-                    if spec.is_container() || !Launcher::can_block() {
+                    if !spec.program.allowed_addresses.is_empty() {
+                        remarks.notes.push(format!(
+                            "That does not apply to {}, which `{}` may reach without its proxy.",
+                            listed(&spec.program.allowed_addresses),
+                            spec.name
+                        ));
+                    }
+                    if spec.is_container() {
                         let name = &spec.name;
                         remarks.notes.push(format!(
-                            "`{name}` cannot be kept from the brokers' own addresses, so it must \
-                             not have them."
+                            "`{name}` runs in a container, whose connections can only be watched, \
+                             so its own files must not have the brokers' addresses."
                         ));
                     }
                 }
@@ -517,7 +496,7 @@ impl Workload for Apps<'_> {
                 let project = self.create_project(index, context).await?;
                 self.projects
                     .lock()
-                    .extend(project.map(|project| (index, Arc::new(project))));
+                    .extend(project.map(|project| (index, project)));
             }
             Ok(())
         })
@@ -586,11 +565,6 @@ impl Workload for Apps<'_> {
                     app.wire.apply(Input::DriversFinished);
                 }
             });
-            if self.plan.existing.is_some() {
-                thread
-                    .runtime
-                    .spawn(bypass::watch(apps.clone(), self.existing_brokers(context)));
-            }
             tokio::select! {
                 _ = join_all(apps.iter().map(App::start_all)) => {}
                 error = first_refusal(&apps) => return Err(error),
@@ -613,7 +587,14 @@ impl Workload for Apps<'_> {
                     context.warnings.add(format!("`{name}`: {exit}"));
                 }
             }
+            // If the load has not begun, the supervisors would start some applications again.
+            drop(self.thread.lock().take());
+            self.shared.launcher.end_all().await;
         })
+    }
+
+    fn violation(&self) -> BoxFuture<'_, String> {
+        Box::pin(self.shared.launcher.violation())
     }
 
     fn describe(&self, run: &mut RunStarted) {

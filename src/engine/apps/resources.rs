@@ -1,15 +1,15 @@
 //! Samples what the processes of each instance use: its own process, and all that descend from it.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
 use procfs_core::FromRead;
-use procfs_core::process::{Schedstat, Stat};
+use procfs_core::process::Schedstat;
 
 use super::app::App;
 use super::outside_state::Sockets;
+use crate::confinement::processes::Processes;
 use crate::judge::Input;
 use crate::record::apps::Resources;
 
@@ -18,13 +18,11 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn sample(apps: Vec<Arc<App>>, finds_outside_state: bool) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let processes = Processes {
-            sockets: finds_outside_state.then(Sockets::read),
-            ..Processes::read()
-        };
+        let processes = Processes::read();
+        let sockets = finds_outside_state.then(Sockets::read);
         for app in &apps {
             for (instance, pid) in app.pids() {
-                if let Some(used) = processes.tree_of(pid) {
+                if let Some(used) = used_by(pid, &processes, sockets.as_ref()) {
                     app.wire.apply(Input::Resources(instance, used));
                 }
             }
@@ -32,79 +30,34 @@ pub(super) async fn sample(apps: Vec<Arc<App>>, finds_outside_state: bool) {
     }
 }
 
-/// The processes of this machine, which include those in its containers.
-#[derive(Default)]
-pub(super) struct Processes {
-    all: BTreeMap<i32, Stat>,
-    children: BTreeMap<i32, Vec<i32>>,
-    sockets: Option<Sockets>,
-}
-
-impl Processes {
-    pub(super) fn read() -> Self {
-        let mut this = Self::default();
-        let pids = fs::read_dir("/proc")
+/// `None` if the process has ended. `sockets` are given to look for state outside Kafka.
+fn used_by(root: i32, processes: &Processes, sockets: Option<&Sockets>) -> Option<Resources> {
+    processes.stat(root).filter(|stat| stat.state != 'Z')?;
+    let mut used = Resources {
+        open_files: Some(0),
+        ..Resources::default()
+    };
+    let tree = processes.tree(root);
+    for stat in tree.iter().filter_map(|pid| processes.stat(*pid)) {
+        let ticks =
+            stat.utime + stat.stime + stat.cutime.unsigned_abs() + stat.cstime.unsigned_abs();
+        used.cpu_us += ticks * 1_000_000 / rustix::param::clock_ticks_per_second();
+        used.cpu_wait_us = used
+            .cpu_wait_us
             .into_iter()
-            .flatten()
-            .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<i32>().ok());
-        for stat in pids.filter_map(|pid| Stat::from_file(format!("/proc/{pid}/stat")).ok()) {
-            this.children.entry(stat.ppid).or_default().push(stat.pid);
-            this.all.insert(stat.pid, stat);
-        }
-        this
+            .chain(cpu_waits_us(stat.pid))
+            .reduce(u64::saturating_add);
+        used.rss_bytes += stat.rss * rustix::param::page_size() as u64;
+        used.threads += stat.num_threads.unsigned_abs();
+        used.open_files = used
+            .open_files
+            .zip(open_files(stat.pid))
+            .map(|(sum, own)| sum + own);
+        used.has_outside_state = used
+            .has_outside_state
+            .max(sockets.map(|sockets| sockets.has_outside_state(stat.pid)));
     }
-
-    /// The process, and all that descend from it.
-    pub(super) fn descendants(&self, root: i32) -> Vec<i32> {
-        let mut found = Vec::new();
-        let mut pending = vec![root];
-        while let Some(pid) = pending.pop() {
-            found.push(pid);
-            pending.extend(
-                self.children
-                    .get(&pid)
-                    .into_iter()
-                    .flatten()
-                    .filter(|child| **child != root),
-            );
-        }
-        found
-    }
-
-    /// `None` if the process has ended.
-    fn tree_of(&self, root: i32) -> Option<Resources> {
-        self.all.get(&root).filter(|stat| stat.state != 'Z')?;
-        let mut used = Resources {
-            open_files: Some(0),
-            ..Resources::default()
-        };
-        for stat in self
-            .descendants(root)
-            .iter()
-            .filter_map(|pid| self.all.get(pid))
-        {
-            let ticks =
-                stat.utime + stat.stime + stat.cutime.unsigned_abs() + stat.cstime.unsigned_abs();
-            used.cpu_us += ticks * 1_000_000 / rustix::param::clock_ticks_per_second();
-            used.cpu_wait_us = used
-                .cpu_wait_us
-                .into_iter()
-                .chain(cpu_waits_us(stat.pid))
-                .reduce(u64::saturating_add);
-            used.rss_bytes += stat.rss * rustix::param::page_size() as u64;
-            used.threads += stat.num_threads.unsigned_abs();
-            used.open_files = used
-                .open_files
-                .zip(open_files(stat.pid))
-                .map(|(sum, own)| sum + own);
-            used.has_outside_state = used.has_outside_state.max(
-                self.sockets
-                    .as_ref()
-                    .map(|sockets| sockets.has_outside_state(stat.pid)),
-            );
-        }
-        Some(used)
-    }
+    Some(used)
 }
 
 /// The time that each thread has spent in a run queue. Some kernels do not count it.
@@ -153,13 +106,13 @@ mod tests {
             .read_line(&mut String::new())
             .unwrap();
         let pid = outer.id().cast_signed();
-        let used = Processes::read().tree_of(pid).unwrap();
+        let used = used_by(pid, &Processes::read(), None).unwrap();
         assert_eq!(
             (used.threads, used.open_files),
             (2, open_files(pid).map(|own| 2 * own + 3))
         );
         drop(outer.stdin.take());
         outer.wait().unwrap();
-        assert_eq!(Processes::read().tree_of(pid), None);
+        assert_eq!(used_by(pid, &Processes::read(), None), None);
     }
 }

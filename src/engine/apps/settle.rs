@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::app::App;
 use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
+use crate::engine::launcher::Launcher;
 use crate::ids::TopicPartition;
 
 /// After the load, the applications are idle once no record has waited for this long. It covers the
@@ -23,6 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct SharedState {
+    pub(in crate::engine) launcher: Arc<Launcher>,
     /// The helpers that drive the applications have ended.
     pub(in crate::engine) drivers_stopped: CancellationToken,
     /// They have all exited, which can be before the end of the load.

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use crate::clock::Clock;
 use crate::cluster::guest::GuestOutput;
 use crate::engine::apps::output::OutputLog;
-use crate::engine::apps::process::{AppProcess, LaunchEnv};
+use crate::engine::launcher::{KILL_TIMEOUT, LaunchEnv, Process};
 use crate::ids::HostPort;
 use crate::masking::Masked;
 use crate::member::control::Act;
@@ -21,7 +21,7 @@ use crate::record::effects::{CommandKind, CommandResult};
 /// From SIGTERM to SIGKILL.
 pub(super) const STOP_GRACE: Duration = Duration::from_secs(15);
 
-/// A process that has left the process group can keep the output open.
+/// A daemon that the program has used can keep the output open.
 const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the end of a program waits for all of its output to be saved.
@@ -31,15 +31,17 @@ const LINE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(super) struct Command {
+    /// That of its table.
+    pub(super) name: String,
     pub(super) program: Program,
     pub(super) env: Arc<LaunchEnv>,
-    /// Empty if it does not use Kafka.
     pub(super) bootstrap: Vec<HostPort>,
     pub(super) log: PathBuf,
     pub(super) clock: Clock,
 }
 
-/// Receives each chunk of output. Returns whether to log it, or why the program must be killed.
+/// Receives each chunk of output. Returns whether to log it, or what the program has done for which
+/// it must be killed.
 pub(super) type ChunkReader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
 
 #[derive(Debug)]
@@ -88,11 +90,17 @@ impl Command {
         read: &mut ChunkReader<'_>,
     ) -> CommandExit {
         let output = OutputLog::new(self.log.clone(), self.env.masker(&self.program), None);
-        let (exit, was_stopped) =
-            match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
-                Ok(process) => self.monitor(process, within, stop, read, &output).await,
-                Err(error) => (Err(format!("could not be started: {error}")), false),
-            };
+        let (exit, was_stopped) = match Process::of_command(
+            &self.name,
+            &self.program,
+            &self.env,
+            &self.bootstrap,
+        )
+        .await
+        {
+            Ok(process) => self.monitor(process, within, stop, read, &output).await,
+            Err(error) => (Err(format!("could not be started: {error}")), false),
+        };
         let last_output = output
             .finish(self.clock.now(), SAVE_TIMEOUT)
             .await
@@ -106,10 +114,10 @@ impl Command {
 
     async fn monitor(
         &self,
-        AppProcess {
+        Process {
             output: mut chunks,
             mut handle,
-        }: AppProcess,
+        }: Process,
         within: Duration,
         stop: impl Future<Output = ()>,
         read: &mut ChunkReader<'_>,
@@ -124,45 +132,46 @@ impl Command {
         let mut stop = std::pin::pin!(stop);
         let mut deadline = Box::pin(sleep(within));
         let mut was_stopped = false;
-        let exit = loop {
+        let mut hint = "";
+        let exited = loop {
             tokio::select! {
                 Some(chunk) = chunks.next() => if let Err(reason) = take(chunk) {
-                    return (Err(reason), was_stopped)
+                    break Err(reason);
                 },
-                code = handle.exit_code() => break code.ok_or_else(
-                    || "ended without an exit code".to_owned()
-                ),
+                code = handle.exit_code() => break Ok(code),
                 () = &mut stop, if !was_stopped => {
                     (was_stopped, deadline) = (true, Box::pin(sleep(STOP_GRACE)));
                     // It fails only if the process has just exited.
                     let _ = handle.apply(Act::Stop(STOP_GRACE)).await;
                 }
                 () = &mut deadline => break Err(if was_stopped {
-                    format!(
-                        "did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs()
-                    )
+                    format!("did not exit within {} s of SIGTERM", STOP_GRACE.as_secs())
                 } else {
-                    format!(
-                        "did not end within {} s, and was killed; raise `within`",
-                        within.as_secs_f64()
-                    )
+                    hint = "; raise `within`";
+                    format!("did not end within {} s", within.as_secs_f64())
                 }),
             }
         };
-        drop(handle);
+        let exit = match exited {
+            Ok(code) => code.ok_or_else(|| "ended without an exit code".to_owned()),
+            Err(reason) => {
+                // A kill cannot fail.
+                let _ = handle.apply(Act::Kill).await;
+                let outcome = match timeout(KILL_TIMEOUT, handle.exit_code()).await {
+                    Ok(Some(_)) => "was killed",
+                    _ => "may have survived SIGKILL",
+                };
+                Err(format!("{reason}, and {outcome}{hint}"))
+            }
+        };
         let rest = async {
             while let Some(chunk) = chunks.next().await {
                 take(chunk)?;
             }
             Ok(())
         };
-        (
-            timeout(LAST_OUTPUT_TIMEOUT, rest)
-                .await
-                .unwrap_or(Ok(()))
-                .and(exit),
-            was_stopped,
-        )
+        let rest = timeout(LAST_OUTPUT_TIMEOUT, rest).await.unwrap_or(Ok(()));
+        (exit.and_then(|code| rest.map(|()| code)), was_stopped)
     }
 
     /// Passes each line of standard output on, with its number. Only standard error is logged.
@@ -190,7 +199,7 @@ impl Command {
             }
             if partial.len() > LINE_BYTES_MAX {
                 return Err(format!(
-                    "printed a line of more than {} MiB, and was killed",
+                    "printed a line of more than {} MiB",
                     LINE_BYTES_MAX >> 20
                 ));
             }
@@ -211,10 +220,7 @@ pub(super) fn bytes_of(chunk: &GuestOutput) -> &[u8] {
 
 pub(super) fn within_limit(bytes: u64, bytes_max: u64) -> Result<(), String> {
     if bytes > bytes_max {
-        Err(format!(
-            "printed more than {} MiB, and was killed",
-            bytes_max >> 20
-        ))
+        Err(format!("printed more than {} MiB", bytes_max >> 20))
     } else {
         Ok(())
     }

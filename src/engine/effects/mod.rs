@@ -23,9 +23,9 @@ use rustc_hash::FxHashSet;
 use self::command::{Command, STOP_GRACE};
 use self::helpers::Helper;
 use self::source::{SourceFlow, SourceLines};
-use super::apps::process::{LaunchEnv, check_program};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
+use super::launcher::{LaunchEnv, check_program};
 use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
@@ -63,31 +63,26 @@ struct CommandContext {
     output: PathBuf,
     clock: Clock,
     reader: CommittedReader,
-    /// For the helpers that use Kafka.
+    /// For the helpers and the commands of flows.
     proxy: Option<KafkaProxy>,
+    bootstrap: Vec<HostPort>,
     /// Supervises the helpers.
     thread: TaskThread,
 }
 
 impl CommandContext {
-    fn command(&self, log: &str, program: &Program) -> Command {
-        let log = self.output.join(format!("{log}.log"));
+    /// `suffix` keeps the logs of a flow's commands apart.
+    fn command(&self, name: &str, suffix: &str, program: &Program) -> Command {
+        let log = self.output.join(format!("{name}{suffix}.log"));
         Command {
+            name: name.to_owned(),
             program: program.clone(),
             env: Arc::clone(&self.env),
-            bootstrap: Vec::new(),
+            bootstrap: self.bootstrap.clone(),
             log,
             clock: self.clock.clone(),
         }
     }
-}
-
-fn uses_kafka(program: &Program) -> bool {
-    program
-        .command
-        .iter()
-        .chain(program.env.values())
-        .any(|text| text.contains("{bootstrap}"))
 }
 
 fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> EngineError {
@@ -130,14 +125,7 @@ impl<'a> FlowWorkload<'a> {
             .iter()
             .filter(|spec| is_due(&spec.role))
         {
-            let mut command = commands.command(&spec.name, &spec.program);
-            if let Some(proxy) = commands.proxy.as_ref()
-                && uses_kafka(&spec.program)
-            {
-                command.bootstrap = proxy
-                    .bootstrap(None)
-                    .map_err(|error| failed(&spec.name, error, false))?;
-            }
+            let command = commands.command(&spec.name, "", &spec.program);
             let helper = Helper::start(spec, command, &commands.thread.runtime).await;
             started
                 .lock()
@@ -159,21 +147,21 @@ impl<'a> FlowWorkload<'a> {
         }
     }
 
-    fn helper_proxy(&self, context: SetupContext<'_>) -> std::io::Result<Option<KafkaProxy>> {
-        if !self
-            .plan
-            .effects
-            .helpers
-            .iter()
-            .any(|spec| uses_kafka(&spec.program))
-        {
-            return Ok(None);
+    /// The proxy of the helpers and of the commands of flows, and its bootstrap servers.
+    fn common_proxy(
+        &self,
+        context: SetupContext<'_>,
+    ) -> std::io::Result<(Option<KafkaProxy>, Vec<HostPort>)> {
+        let effects = &self.plan.effects;
+        // Each check has a proxy of its own.
+        if effects.programs().count() == effects.checks.len() {
+            return Ok((None, Vec::new()));
         }
-        KafkaProxy::unobserved(
-            program_proxy::config(self.plan, context, "a helper".to_owned(), ""),
-            context.clock,
-        )
-        .map(Some)
+        let title = "a helper or a flow's command".to_owned();
+        let config = program_proxy::config(self.plan, context, title, "");
+        let proxy = KafkaProxy::unobserved(config, context.clock)?;
+        let bootstrap = proxy.bootstrap(None)?;
+        Ok((Some(proxy), bootstrap))
     }
 
     fn source_flow(&self, spec: &FlowSpec) -> Option<SourceFlow> {
@@ -181,11 +169,11 @@ impl<'a> FlowWorkload<'a> {
         Some(SourceFlow {
             spec: spec.clone(),
             seed: self.plan.seed,
-            source: commands.command(&format!("{}.source", spec.name), spec.from.command()?),
+            source: commands.command(&spec.name, ".source", spec.from.command()?),
             sink: spec
                 .to
                 .command()
-                .map(|program| commands.command(&format!("{}.settle", spec.name), program)),
+                .map(|program| commands.command(&spec.name, ".settle", program)),
             reader: commands.reader.clone(),
         })
     }
@@ -253,7 +241,7 @@ impl<'a> FlowWorkload<'a> {
         let sink = spec
             .to
             .command()
-            .map(|program| commands.command(&spec.name, program));
+            .map(|program| commands.command(&spec.name, "", program));
         let reader = CommittedReader {
             stall_timeout: spec.within,
             ..commands.reader.clone()
@@ -296,7 +284,7 @@ impl<'a> FlowWorkload<'a> {
         };
         let command = Command {
             bootstrap,
-            ..commands.command(&spec.name, &spec.program)
+            ..commands.command(&spec.name, "", &spec.program)
         };
         let readings = self.shared.readings.lock().clone();
         let namespace = &commands.env.namespace.prefix;
@@ -353,16 +341,17 @@ impl Workload for FlowWorkload<'_> {
             if self.plan.effects.programs().next().is_some() {
                 std::fs::create_dir_all(&output).map_err(of_run)?;
             }
-            let env = Arc::new(LaunchEnv::of(self.plan, context));
+            let env = Arc::new(LaunchEnv::of(self.plan, context, &self.shared.launcher));
             let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
             let reader = self.reader(context);
-            let proxy = self.helper_proxy(context).map_err(of_run)?;
+            let (proxy, bootstrap) = self.common_proxy(context).map_err(of_run)?;
             let commands = self.commands.get_or_init(|| CommandContext {
                 env,
                 output,
                 clock: context.clock.clone(),
                 reader,
                 proxy,
+                bootstrap,
                 thread,
             });
             self.start_helpers(
@@ -373,15 +362,12 @@ impl Workload for FlowWorkload<'_> {
             for spec in &self.plan.effects.flows {
                 let of_flow = |reason| failed(&spec.name, reason, true);
                 if let Some(program) = &spec.before {
-                    flows::run_before(
-                        spec,
-                        &commands.command(&format!("{}.before", spec.name), program),
-                    )
-                    .await
-                    .map_err(of_flow)?;
+                    flows::run_before(spec, &commands.command(&spec.name, ".before", program))
+                        .await
+                        .map_err(of_flow)?;
                 }
                 if let Some(program) = spec.to.command() {
-                    let sink = commands.command(&format!("{}.before", spec.name), program);
+                    let sink = commands.command(&spec.name, ".before", program);
                     let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed)
                         .await
                         .map_err(of_flow)?;
@@ -499,15 +485,18 @@ impl Workload for FlowWorkload<'_> {
     }
 
     fn tear_down<'a>(&'a self, _: SetupContext<'a>) -> BoxFuture<'a, ()> {
-        for item in self
-            .commands
-            .get()
-            .iter()
-            .flat_map(|commands| &commands.proxy)
-        {
-            item.close();
-        }
-        Box::pin(async {})
+        Box::pin(async move {
+            self.drivers.lock().clear();
+            self.services.lock().clear();
+            self.shared.launcher.end_all().await;
+            if let Some(proxy) = self.commands.get().and_then(|known| known.proxy.as_ref()) {
+                proxy.close();
+            }
+        })
+    }
+
+    fn violation(&self) -> BoxFuture<'_, String> {
+        Box::pin(self.shared.launcher.violation())
     }
 
     fn verify<'b>(

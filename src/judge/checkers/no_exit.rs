@@ -13,7 +13,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         .find(|kill| kill.instance == instance.index && !kill.is_at_end)?;
     let stopped_us = kill.at_us - kill.grace_us;
     let text = format!(
-        "{} got its stop signal at {} s, did not exit within {} s, and was killed.",
+        "{} got its stop signal at {} s, did not exit within {} s, and was sent SIGKILL.",
         instance.name,
         seconds(stopped_us),
         seconds(kill.grace_us)

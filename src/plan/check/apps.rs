@@ -8,7 +8,9 @@ use super::security::reject_unless;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::model::{AppSecurity, AppSpec, ClientAccess, ComposeService, Program, secret};
+use crate::model::{
+    AllowedAddress, AppSecurity, AppSpec, ClientAccess, ComposeService, Program, secret,
+};
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::step::scene::Scene;
@@ -67,7 +69,21 @@ pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
         command,
         env,
         directory,
+        allowed_addresses: allowed_addresses(fields),
     }
+}
+
+fn allowed_addresses(fields: &Fields<'_>) -> Vec<AllowedAddress> {
+    let mut addresses = Vec::new();
+    for text in fields.texts("allow-connect").unwrap_or_default() {
+        match words::allowed_address(text.value) {
+            Ok(address) => addresses.push(address),
+            Err(hint) => fields
+                .problems
+                .push(Problem::error(text.span.clone(), "this is not an address").hint(hint)),
+        }
+    }
+    addresses
 }
 
 pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_>) -> AppSpec {

@@ -23,6 +23,14 @@ pub(super) const DIRECTORY: Key = key(
     "directory = \".\"",
     "Working directory, relative to the plan. Default: the current directory.",
 );
+pub(super) const ALLOW_CONNECT: Key = key(
+    "allow-connect",
+    Kind::List(&TEXT),
+    Optional,
+    "allow-connect = [\"source:9092\"]",
+    "Addresses that it may reach without its proxy, each `HOST:PORT` or the path of a socket. \
+     Nothing confines it there.",
+);
 
 pub(super) static APPS: Table = arguments(
     "[[apps]]",
@@ -60,6 +68,7 @@ pub(super) static APPS: Table = arguments(
         ),
         ENV,
         DIRECTORY,
+        ALLOW_CONNECT,
         key(
             "listen",
             PORT,

@@ -1,6 +1,6 @@
 //! The keys of `[[flow]]`, `[[check]]` and `[[helper]]`.
 
-use super::apps::{DIRECTORY, ENV, PORT};
+use super::apps::{ALLOW_CONNECT, DIRECTORY, ENV, PORT};
 use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, OneOf, TEXT, TOPIC_NAME, Table, arguments, choice, key};
 
@@ -110,6 +110,7 @@ pub(super) static FLOW: Table = arguments(
         ),
         ENV,
         DIRECTORY,
+        ALLOW_CONNECT,
         key(
             "within",
             Kind::Duration,
@@ -161,6 +162,7 @@ pub(super) static CHECK: Table = arguments(
         ),
         ENV,
         DIRECTORY,
+        ALLOW_CONNECT,
         key(
             "within",
             Kind::Duration,
@@ -190,8 +192,7 @@ pub(super) static HELPER: Table = arguments(
             COMMAND,
             Required,
             "command = [\"python\", \"driver.py\"]",
-            "Program and arguments, without a shell. With `{bootstrap}` here or in `env`, it can \
-             use Kafka.",
+            "Program and arguments, without a shell. `{bootstrap}` is replaced.",
         ),
         key(
             "ready",
@@ -210,6 +211,7 @@ pub(super) static HELPER: Table = arguments(
         ),
         ENV,
         DIRECTORY,
+        ALLOW_CONNECT,
         key(
             "within",
             Kind::Duration,

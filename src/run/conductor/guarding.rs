@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Run;
@@ -37,6 +39,7 @@ impl Run<'_> {
                 "{danger}, so the run ended early to undo its faults"
             ),
             reason = self.late_repair.wait() => reason.clone(),
+            reason = self.until_violation() => reason,
             Some(reason) = self.until_suspended() => reason,
             Some(reason) = disk::watch(
                 plan, &self.contents, &**cluster, (self.options.site, &self.disk), self.clock
@@ -84,6 +87,15 @@ impl Run<'_> {
             };
             self.screen
                 .note(Tone::Warning, &format!("cannot {undo}: {failure}{retry}"));
+        }
+    }
+
+    /// Resolves once a program has tried to leave its confinement.
+    async fn until_violation(&self) -> String {
+        let violations = self.workloads.iter().map(|workload| workload.violation());
+        match FuturesUnordered::from_iter(violations).next().await {
+            Some(reason) => reason,
+            None => std::future::pending().await,
         }
     }
 

@@ -7,7 +7,7 @@ const PLAN: &str = "name = 'p'\nphases = { warmup = '0s', steady = '1s', recover
                     }\nexpect = [{ metric = 'records.lost', is = '== 0' }]\n";
 
 impl Fake {
-    fn write_plan(&self, tables: &str) {
+    pub(super) fn write_plan(&self, tables: &str) {
         std::fs::write(
             self.folder.path().join("plan.toml"),
             format!("{PLAN}{tables}"),
@@ -67,38 +67,5 @@ fn a_program_that_is_given_a_brokers_address_is_refused() {
                 "{command}"
             );
         }
-    }
-}
-
-/// Its own configuration has the address, which `chaos` cannot see.
-#[cfg(target_os = "linux")]
-#[test]
-fn an_application_does_not_stay_connected_to_a_broker_without_its_proxy() {
-    let fake = Fake::start(State::Healthy);
-    let script = format!(
-        "exec 3<>/dev/tcp/127.0.0.1/{} || exit 1\ntouch connected\nsleep 600",
-        fake.listeners[0].port
-    );
-    std::fs::write(fake.folder.path().join("service.sh"), script).unwrap();
-    fake.write_plan("[[apps]]\nname = 'app'\ncommand = ['bash', 'service.sh']\n");
-    if fake
-        .output("run plan.toml --dry-run", 0)
-        .contains("cannot be kept from the brokers' own addresses")
-    {
-        assert!(
-            fake.output("run plan.toml --allow-exec", 3)
-                .contains("without its proxy, and was killed")
-        );
-    } else {
-        let output =
-            crate::program::text(&fake.chaos("run plan.toml --allow-exec").output().unwrap());
-        assert!(
-            output.contains("Permission denied") && !fake.folder.path().join("connected").exists(),
-            "{output}"
-        );
-        assert!(
-            output.contains("`app` never connected to its proxy"),
-            "{output}"
-        );
     }
 }

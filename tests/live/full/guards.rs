@@ -11,8 +11,10 @@ use kafka_chaos::kafka::admin::{ConfigChange, Traffic};
 use kafka_chaos::kafka::net::rpc::Rpc;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 
-use self::matrix::State;
+use self::matrix::programs::{COMMANDS, CONTAINERS, sleepers, unique_seconds};
+use self::matrix::{Started, State};
 use crate::existing::project::{Project, docker};
+use crate::program::{chaos, text};
 use crate::support::{self, TIMEOUT};
 
 impl Project {
@@ -180,6 +182,113 @@ async fn a_run_leaves_no_transaction_and_no_member_behind() {
         chaos,
     };
     cluster.check_transactions_and_members_are_ended().await;
+}
+
+/// The cluster that `run --keep` has left, until it is dropped.
+struct Kept(Option<String>);
+
+impl Drop for Kept {
+    fn drop(&mut self) {
+        if let Some(id) = &self.0 {
+            chaos(&["cluster", "down", id]).output().unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_kind_of_program_reaches_a_known_broker_without_its_proxy_or_survives_the_run() {
+    let _turn = support::alone().await;
+    let project = Project::for_guards(None).await;
+    project.until_in_sync().await;
+    let listeners = &[0, 1, 2].map(|node| project.listener(node, "OPEN"));
+    // The programs have no login, so these runs use the listener that needs none.
+    let run = |arguments: &str, options: &[&str]| {
+        let mut command = chaos(&Vec::from_iter(arguments.split(' ')));
+        command
+            .args(options)
+            .current_dir(&project.folder)
+            .env("XDG_STATE_HOME", project.folder.path());
+        command
+    };
+    let cluster = matrix::Cluster {
+        state: State::Healthy,
+        listeners,
+        folder: project.folder.path(),
+        fault_options: "",
+        chaos: &|arguments| run(arguments, &["--bootstrap", &project.all("OPEN")]),
+    };
+    let kinds = [&COMMANDS[..], &CONTAINERS].concat();
+    cluster.check_programs(&kinds, None).await;
+
+    let first = "run program.toml --allow-exec --keep --set phases.steady=1s --set \
+                 apps.program.grace=1s";
+    let output = text(&run(first, &[]).output().unwrap());
+    let id = output.split_once("chaos cluster down ").unwrap().1;
+    let _kept = Kept(id.split_whitespace().next().map(str::to_owned));
+    cluster
+        .check_programs(
+            &kinds,
+            Some(&|arguments| run(arguments, &["--reuse", "--keep"])),
+        )
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_is_reached_only_in_the_runs_own_project_and_is_watched_there() {
+    const USUAL_PORT: u16 = 29092;
+    let _turn = support::alone().await;
+    let project = Project::start(1).await;
+    let before = project.state().await;
+    let plan = |service: &str, helper: &str| {
+        let compose = serde_json::json!({ "services": { "billing": {
+            "image": "chaos-java-client:4.3.0",
+            "entrypoint": ["sh", "-c", service],
+        } } });
+        project.write("compose.yaml", &compose.to_string());
+        let text = format!(
+            "name = 'p'\nphases = {{ warmup = '0s', steady = '10m', recovery = '0s' }}\napps = [{{ \
+             name = 'app', compose.service = 'billing', start-within = '1s' }}]\nhelper = [{{ name \
+             = 'helper', command = ['sh', '-c', '{helper}'] }}]\n"
+        );
+        project.write("plan.toml", &text);
+        Started::of(project.chaos("run plan.toml --allow-exec"))
+    };
+
+    let exec = "until docker-compose exec -T billing true || docker compose exec -T billing true; \
+                do sleep 1; done; touch executed";
+    let mut run = plan("exec sleep 600", exec);
+    let executed = project.folder.path().join("executed");
+    matrix::until("exec", async || executed.exists() || run.has_ended()).await;
+    assert!(executed.exists(), "{}", run.output());
+    run.signal("INT");
+    run.assert_end(Some(130), "").await;
+
+    plan("exec sleep 600", "docker run --rm chaos-java-client:4.3.0")
+        .assert_end(Some(3), "`helper` starts a container of its own")
+        .await;
+
+    // A broker that is published on every address of this machine.
+    let _broker = std::net::TcpListener::bind(("0.0.0.0", USUAL_PORT)).unwrap();
+    let connect = format!("sleep 600 | nc $${{KAFKA_BOOTSTRAP_SERVERS%%:*}} {USUAL_PORT}");
+    plan(&connect, "true")
+        .assert_end(Some(3), &format!(":{USUAL_PORT} instead of its proxy"))
+        .await;
+    project.assert_state(&before).await;
+
+    // On a cluster that `chaos` starts, `docker run` works, and leaves no container.
+    let seconds = unique_seconds();
+    let image = "--network=host --entrypoint=sh chaos-java-client:4.3.0 -c";
+    let own = "name = 'p'\ncluster.nodes = 1\nphases = { warmup = '0s', steady = '10m' }";
+    project.write("plan.toml", own);
+    let mut command = chaos(&["run", "plan.toml", "--", "docker", "run"]);
+    command
+        .args(image.split(' '))
+        .arg(format!("sleep {seconds} | nc 127.0.0.1 {USUAL_PORT}"))
+        .current_dir(&project.folder);
+    Started::of(command)
+        .assert_end(Some(3), &format!("--listen {USUAL_PORT}"))
+        .await;
+    assert_eq!(sleepers(&seconds).len(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -41,7 +41,7 @@ fn orders() -> TopicName {
     TopicName("orders".into())
 }
 
-fn one_record(value: Bytes) -> ProduceRequest {
+pub(super) fn one_record(value: Bytes) -> ProduceRequest {
     let record = Record {
         transactional: false,
         control: false,
@@ -52,7 +52,8 @@ fn one_record(value: Bytes) -> ProduceRequest {
         timestamp_type: TimestampType::Creation,
         offset: 0,
         sequence: -1,
-        timestamp: 1,
+        // None, so that retention keeps it.
+        timestamp: -1,
         key: None,
         value: Some(value),
         headers: Default::default(),
@@ -75,6 +76,16 @@ fn one_record(value: Bytes) -> ProduceRequest {
         .with_acks(-1)
         .with_timeout_ms(30_000)
         .with_topic_data(vec![topic])
+}
+
+pub(super) fn one_commit() -> OffsetCommitRequest {
+    let partition = OffsetCommitRequestPartition::default().with_committed_offset(7);
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(orders())
+        .with_partitions(vec![partition]);
+    OffsetCommitRequest::default()
+        .with_group_id(GroupId(GROUP.into()))
+        .with_topics(vec![topic])
 }
 
 /// A client behind the application's proxy, with a connection to each broker.
@@ -127,13 +138,7 @@ impl Client {
 
     /// Commits until the coordinator accepts it, and then deletes the group.
     async fn commit_and_delete_group(&mut self) {
-        let partition = OffsetCommitRequestPartition::default().with_committed_offset(7);
-        let topic = OffsetCommitRequestTopic::default()
-            .with_name(orders())
-            .with_partitions(vec![partition]);
-        let commit = OffsetCommitRequest::default()
-            .with_group_id(GroupId(GROUP.into()))
-            .with_topics(vec![topic]);
+        let commit = one_commit();
         let delete = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(GROUP.into())]);
         until("a commit", async || {
             for rpc in &mut self.0 {
@@ -195,7 +200,7 @@ impl Cluster<'_> {
     }
 
     /// On all brokers together.
-    async fn bytes_in_orders(&self) -> i64 {
+    pub(super) async fn bytes_in_orders(&self) -> i64 {
         let mut bytes = 0;
         for listener in self.listeners {
             let (_, directories) = query(listener).await.unwrap();

@@ -13,6 +13,7 @@ mod disk_space;
 mod lease;
 mod offsets;
 mod output;
+pub(crate) mod programs;
 mod restoring;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -358,7 +359,7 @@ impl Started {
         std::fs::read_to_string(self.log.path()).unwrap()
     }
 
-    fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_ended(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
     }
 

@@ -220,6 +220,14 @@ fn command_options(app: &toml::Value) -> Vec<String> {
             .map(|(_, flag)| flag.to_owned()),
     );
     options.extend(app.get("listen").map(|port| format!("--listen={port}")));
+    let allowed = app.get("allow-connect").and_then(toml::Value::as_array);
+    for address in allowed
+        .into_iter()
+        .flatten()
+        .filter_map(toml::Value::as_str)
+    {
+        options.push(format!("--allow-connect={address}"));
+    }
     let security = |key| app.get("security")?.get(key);
     options.extend(
         security("protocol")

@@ -17,7 +17,7 @@ use crate::model::{AppSecurity, AppSpec};
 const PROTOCOL: &str = "KAFKA_SECURITY_PROTOCOL";
 const MECHANISM: &str = "KAFKA_SASL_MECHANISM";
 const USER: &str = "KAFKA_SASL_USERNAME";
-pub(super) const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
+pub(in crate::engine) const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
 
 /// Unlike `JAVA_TOOL_OPTIONS`, it overrides the command line, and images rarely set it.
 const JAVA_OPTIONS: &str = "_JAVA_OPTIONS";
@@ -33,7 +33,7 @@ pub(in crate::engine) struct ProgramAccess {
 
 impl ProgramAccess {
     /// For a program that authenticates to the cluster, unless its proxy has the tokens.
-    pub(super) fn of_cluster(access: &Access) -> Self {
+    pub(in crate::engine) fn of_cluster(access: &Access) -> Self {
         let mut this = Self::default();
         if let Some(Credentials {
             mechanism,
@@ -63,7 +63,7 @@ impl ProgramAccess {
 
     /// Makes the proxy offer the application's own protocol. `own` returns a variable that the
     /// application would have without chaos.
-    pub(super) fn of_proxy(
+    pub(in crate::engine) fn of_proxy(
         (spec, security): (&AppSpec, &AppSecurity),
         run: &RunId,
         has_password_file: bool,
@@ -169,7 +169,7 @@ impl ProgramAccess {
     }
 
     /// For a process that starts now, with the current password.
-    pub(super) fn variables(&self) -> impl Iterator<Item = (&'static str, String)> {
+    pub(in crate::engine) fn variables(&self) -> impl Iterator<Item = (&'static str, String)> {
         let password = self.issuer.as_ref().and_then(|issuer| issuer.password());
         self.variables
             .iter()
@@ -180,7 +180,7 @@ impl ProgramAccess {
     }
 
     /// The first password, and the secret part of all later ones.
-    pub(super) fn passwords(&self) -> impl Iterator<Item = String> {
+    pub(in crate::engine) fn passwords(&self) -> impl Iterator<Item = String> {
         let first = self
             .variables
             .iter()
@@ -192,12 +192,12 @@ impl ProgramAccess {
     }
 
     /// The directory that a container needs, at the same path.
-    pub(super) fn directory(&self) -> Option<&Path> {
+    pub(in crate::engine) fn directory(&self) -> Option<&Path> {
         self.directory.as_ref().map(TemporaryDirectory::path)
     }
 
     /// Replaces `{ca}` and `{truststore}`, if there is a generated CA.
-    pub(super) fn substitute(&self, text: String) -> String {
+    pub(in crate::engine) fn substitute(&self, text: String) -> String {
         let Some(directory) = self.directory() else {
             return text;
         };
@@ -229,7 +229,7 @@ impl ServiceAccess for ProgramAccess {
 }
 
 /// The user's certificate, if the plan names one.
-pub(super) fn own_certificate(
+pub(in crate::engine) fn own_certificate(
     security: &AppSecurity,
     directory: &Path,
 ) -> Result<Option<ServerTls>, String> {

@@ -1,0 +1,18 @@
+//! Keeps a user's program from every broker but its proxy, and ends all of its processes.
+//!
+//! ```text
+//! chaos <-- reports, signals --> reaper --> the command, and all that descend from it
+//!                                   ^-- each connect() waits for the rules (filter)
+//! ```
+//!
+//! `addresses`, `delegation` and `rules` are pure. `engine::launcher` applies them to the programs
+//! of a run. This guards against mistakes in a configuration, and is no sandbox for hostile code.
+
+pub(crate) mod addresses;
+pub(crate) mod delegation;
+#[cfg(target_os = "linux")]
+mod filter;
+pub(crate) mod processes;
+pub(crate) mod reaper;
+pub(crate) mod rules;
+pub(crate) mod sockets;
