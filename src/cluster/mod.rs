@@ -253,6 +253,10 @@ pub trait Cluster: Debug + Send + Sync {
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>>;
     /// The proxy between clients and brokers, if any.
     fn link_proxy(&self) -> Option<&LinkProxy>;
+    /// Whether it is the user's, and not one that chaos has started.
+    fn is_existing(&self) -> bool {
+        false
+    }
     /// The security settings for clients on this machine.
     fn access(&self) -> Access {
         Access::default()

@@ -64,6 +64,11 @@ impl ProxyOwner for Program {
         self.warnings.add_denial(&self.name, what, self.clock.now());
     }
 
+    fn refused(&self, connection: &str) {
+        self.warnings
+            .add(format!("the proxy of {} refused {connection}", self.title));
+    }
+
     fn unauthorized(&self, api: i16, code: ErrorCode) {
         if self.journal.is_some() {
             self.warnings.add(format!(

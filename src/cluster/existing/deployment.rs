@@ -250,6 +250,10 @@ impl Cluster for ExistingCluster {
         })
     }
 
+    fn is_existing(&self) -> bool {
+        true
+    }
+
     fn link_proxy(&self) -> Option<&LinkProxy> {
         self.proxy.as_ref()
     }

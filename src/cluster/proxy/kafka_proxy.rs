@@ -17,6 +17,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::connection::ThreadState;
 use super::listeners::Listeners;
+use super::peers::Peers;
 use super::sentinel::Sentinel;
 use super::{AppSubnet, Issuer, LinkProxy, NameServer, listen};
 use crate::clock::{Clock, Moment};
@@ -81,6 +82,8 @@ pub(crate) struct ProxyConfig {
     /// It listens on the gateway of this network, and serves only its containers. `None`: on
     /// loopback.
     pub(crate) subnet: Option<AppSubnet>,
+    /// Other accounts of this machine cannot use it.
+    pub(crate) is_private: bool,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
     /// `None`: its clients reach everything.
@@ -138,6 +141,7 @@ impl ProxyConfig {
                 .link_proxy()
                 .map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,
+            is_private: cluster.is_existing(),
             ..Self::default()
         }
     }
@@ -216,6 +220,7 @@ pub(super) struct ProxyState {
     pub(super) thread: Rc<ThreadState>,
     pub(super) view: RefCell<ProxyView>,
     pub(super) connections: Cell<u64>,
+    pub(super) peers: Peers,
     pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<Sentinel>>>,
 }
 
@@ -295,6 +300,7 @@ impl KafkaProxy {
                 thread,
                 view,
                 connections: Cell::default(),
+                peers: Peers::default(),
                 sentinels: RefCell::default(),
             };
             LocalSet::new().block_on(

@@ -259,8 +259,10 @@ impl Listener {
             loop {
                 match listener.accept().await {
                     Ok((_, peer)) if subnet.is_some_and(|subnet| !subnet.admits(peer.ip())) => {}
-                    Ok((client, _)) => {
-                        self.serve(client, std::mem::replace(accepted, *accepted + 1));
+                    Ok((client, peer)) => {
+                        if self.admits(peer).await {
+                            self.serve(client, std::mem::replace(accepted, *accepted + 1));
+                        }
                     }
                     Err(error) => {
                         self.owner.shared.thread.count_fd_error(&error);
@@ -270,6 +272,19 @@ impl Listener {
             }
         };
         tokio::select! { () = self.sentinel.until_refusing(true) => {}, () = accept => {} }
+    }
+
+    async fn admits(&self, peer: SocketAddr) -> bool {
+        let ProxyState { config, peers, .. } = &*self.owner.shared;
+        if !config.is_private {
+            return true;
+        }
+        let listener = (self.host.get(), self.port).into();
+        let admitted = peers.admit(peer, listener, config.subnet).await;
+        if let (Err(Some(what)), Some(owner)) = (&admitted, &config.owner) {
+            owner.refused(what);
+        }
+        admitted.is_ok()
     }
 
     fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {

@@ -28,6 +28,7 @@ mod kafka_proxy;
 mod listeners;
 pub(crate) mod name_server;
 mod pace;
+mod peers;
 mod pipe;
 mod private_resolver;
 #[cfg(test)]

@@ -75,7 +75,7 @@ impl Wire {
     ) -> Result<(Self, Access), EngineError> {
         let start = || {
             let mut config = ProxyConfig::of(cluster, name, plan.seed);
-            // Any local process can use the proxy, and with it the run's credentials.
+            // Any process of the user can use the proxy, and with it the run's credentials.
             config.namespace = plan.existing.as_ref().map(|existing| NamespaceSpec {
                 prefix: existing.prefix.clone(),
                 existing_topics: plan.existing_topics.clone(),

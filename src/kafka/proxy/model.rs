@@ -38,6 +38,9 @@ pub(crate) struct ConnectionSource {
 pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     fn denied(&self, _denial: &Denial) {}
 
+    /// The proxy has closed this connection without reading from it.
+    fn refused(&self, _connection: &str) {}
+
     /// A broker has returned this authorization error.
     fn unauthorized(&self, _api: i16, _code: ErrorCode) {}
 

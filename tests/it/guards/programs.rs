@@ -329,3 +329,28 @@ async fn a_program_that_cannot_be_blocked_is_watched() {
         assert_eq!(sleepers(&seconds).len(), 0);
     }
 }
+
+#[tokio::test]
+async fn as_root_only_the_user_and_the_runs_programs_are_served_by_the_proxy() {
+    const NOBODY: u32 = 65534;
+    let fake = Fake::start(State::Healthy);
+    fake.write_application(
+        &format!(
+            "IFS=:, read -r host port _ <<<$KAFKA_BOOTSTRAP_SERVERS
+             setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups bash -c \"$(cat request)\" - $host $port &&
+             echo $host $port >proxy; sleep 600"
+        ),
+        "",
+    );
+    fake.write("request", REQUEST);
+    let mut run = Started::of(fake.chaos(RUN));
+    let proxy = fake.line_in("proxy", &mut run).await;
+    for (user, is_served) in [(NOBODY, false), (0, true)] {
+        let mut client = Command::new("bash");
+        client.args(["-c", REQUEST, "-"]).args(proxy.split(' '));
+        let output = client.uid(user).current_dir("/").output().unwrap();
+        assert_eq!(output.status.success(), is_served, "{}", text(&output));
+    }
+    let output = interrupt(run).await;
+    assert!(output.contains("a connection of user 65534"), "{output}");
+}
