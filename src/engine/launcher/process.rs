@@ -13,6 +13,7 @@ use tokio::io::AsyncWrite;
 use super::command::CommandHandle;
 use super::{Confined, Container, LaunchEnv};
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
+use crate::cluster::proxy::PrivateResolver;
 use crate::confinement::delegation;
 use crate::confinement::reaper::{Launch, Order};
 use crate::ids::HostPort;
@@ -29,7 +30,7 @@ pub(in crate::engine) struct Process {
 pub(in crate::engine) enum ProcessHandle {
     Command(CommandHandle),
     Container {
-        end: GuestEnd,
+        end: Box<GuestEnd>,
         _input: Pin<Box<dyn AsyncWrite + Send>>,
     },
 }
@@ -73,7 +74,10 @@ impl Process {
             .adopt(confined, Container::Created(end.remover()));
         Ok(Self {
             output: until_error(output),
-            handle: ProcessHandle::Container { end, _input: input },
+            handle: ProcessHandle::Container {
+                end: Box::new(end),
+                _input: input,
+            },
         })
     }
 
@@ -98,7 +102,7 @@ impl Process {
         let confined = env.confine(name, program, app).await;
         let mut invocation = env.invocation(program, app, instance, bootstrap);
         adopt_docker_run(&mut invocation.command, env, &confined);
-        let wrapper = env.resolver.as_ref().map(|resolver| resolver.wrapper());
+        let wrapper = env.resolver.as_ref().map(PrivateResolver::wrapper);
         let launch = Launch {
             command: [wrapper.unwrap_or_default(), invocation.command].concat(),
             variables: invocation.variables,
