@@ -3,11 +3,13 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::process::Stdio;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::*;
+use crate::program::signal;
 
 /// One line for each way to print a secret.
 const FORMS: &str = include_str!("../../support/secret_forms.txt");
@@ -144,18 +146,28 @@ fn no_output_of_a_run_a_suite_or_a_hunt_has_a_secret_that_a_program_printed() {
     }
 }
 
-/// Runs a command whose application writes its variables to the file `seen` and exits, which ends
-/// the run. Returns that file's first line, and the command's output.
-fn variables_seen(fake: &Fake, arguments: &str) -> (String, String) {
-    let seen = fake.folder.path().join("seen");
-    std::fs::write(&seen, "").unwrap();
-    let output = text(&fake.chaos(arguments).output().unwrap());
-    let seen = std::fs::read_to_string(seen).unwrap();
-    (seen.lines().next().unwrap_or_default().to_owned(), output)
+/// Runs a command until its application has written its variables to the file `seen`. Returns that
+/// file's first line, and the command's output.
+async fn variables_seen(fake: &Fake, arguments: &str) -> (String, String) {
+    let path = fake.folder.path().join("seen");
+    std::fs::write(&path, "").unwrap();
+    let seen = || std::fs::read_to_string(&path).unwrap();
+    let mut command = fake.chaos(arguments);
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    matrix::until("the application's start", async || {
+        seen().contains('\n') || child.try_wait().unwrap().is_some()
+    })
+    .await;
+    if child.try_wait().unwrap().is_none() {
+        signal(&child, "INT");
+    }
+    let output = text(&child.wait_with_output().unwrap());
+    (seen().lines().next().unwrap_or_default().to_owned(), output)
 }
 
-#[test]
-fn the_plan_of_a_suite_runs_with_the_variables_of_its_apps_file() {
+#[tokio::test]
+async fn the_plan_of_a_suite_runs_with_the_variables_of_its_apps_file() {
     let fake = Fake::start(State::Healthy);
     let apps = format!(
         "[[apps]]\nname = 'a'\ncommand = ['sh', '-c', 'echo $STRIPE >>seen']\nenv = {{ STRIPE = \
@@ -166,7 +178,7 @@ fn the_plan_of_a_suite_runs_with_the_variables_of_its_apps_file() {
         "suite --apps apps.toml --faults app-kill --allow-exec --out out",
         "run out/suite.toml --allow-exec --out out/again",
     ] {
-        let (seen, output) = variables_seen(&fake, arguments);
+        let (seen, output) = variables_seen(&fake, arguments).await;
         assert_eq!(seen, SECRET, "{output}");
         assert!(!output.contains(SECRET), "{output}");
     }
@@ -176,13 +188,13 @@ fn the_plan_of_a_suite_runs_with_the_variables_of_its_apps_file() {
 }
 
 /// A finding's plan is this one with faults, and is masked in the same way.
-#[test]
-fn the_plan_that_a_hunt_prints_runs_with_the_variables_of_its_command() {
+#[tokio::test]
+async fn the_plan_that_a_hunt_prints_runs_with_the_variables_of_its_command() {
     let fake = Fake::start(State::Healthy);
     let script = "export MODE=fast; export AUTH=none; echo $MODE $AUTH >>seen";
     let mut hunt = fake.chaos(&format!("hunt --feed orders --dry-run -- {script}"));
     let plan = hunt.output().unwrap().stdout;
     std::fs::write(fake.folder.path().join("plan.toml"), plan).unwrap();
-    let (seen, output) = variables_seen(&fake, "run plan.toml --allow-exec");
+    let (seen, output) = variables_seen(&fake, "run plan.toml --allow-exec").await;
     assert_eq!(seen, "fast none", "{output}");
 }
