@@ -371,18 +371,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_journal_of_version_1_2_has_what_its_run_must_restore() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released/e4750a79");
-        let journal = Journal::all(&folder).unwrap().remove(0);
-        let restore = ConfigRestore {
-            broker: BrokerId(1),
-            set: BTreeMap::new(),
-            unset: ["num.io.threads".to_owned()].into(),
-        };
-        assert_eq!(
-            (journal.run.as_str(), journal.configs, journal.lease_config),
-            ("28b2bbebgvkkpm", vec![restore], None)
-        );
+    fn a_journal_of_a_release_has_what_its_run_must_restore() {
+        let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released");
+        for (release, run, has_lease_config) in [
+            ("e4750a79", "28b2bbebgvkkpm", false),
+            ("7d58ba32", "ba59b881npjjry", true),
+        ] {
+            let journal = Journal::all(&releases.join(release)).unwrap().remove(0);
+            let restore = ConfigRestore {
+                broker: BrokerId(1),
+                set: BTreeMap::new(),
+                unset: ["num.io.threads".to_owned()].into(),
+            };
+            assert_eq!(journal.lease_config.is_some(), has_lease_config);
+            assert_eq!(
+                (journal.run.as_str(), journal.configs),
+                (run, vec![restore])
+            );
+        }
     }
 
     #[test]

@@ -19,9 +19,18 @@ const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
 const SIXTH_RELEASE: &str = "c5fd12c2";
 const SEVENTH_RELEASE: &str = "e4750a79";
+const EIGHTH_RELEASE: &str = "7d58ba32";
 
-/// The only value of `env` in the stored plans. A report no longer repeats it.
-const STORED_VARIABLE: &str = "-Xmx128m -XX:TieredStopAtLevel=1";
+/// The values of `env` in the stored plans that have no placeholder. A report no longer repeats
+/// them.
+const STORED_VARIABLES: [&str; 5] = [
+    "-Xmx128m -XX:TieredStopAtLevel=1",
+    "info",
+    "eu",
+    "made-up-4711",
+    // That mask had the length of its secret.
+    "************",
+];
 
 /// Text and its parts, which the reports show.
 const PROSE: [&str; 7] = [
@@ -98,6 +107,7 @@ fn later_release(name: &str) -> Option<&'static str> {
         FIFTH_RELEASE,
         SIXTH_RELEASE,
         SEVENTH_RELEASE,
+        EIGHTH_RELEASE,
     ]
     .into_iter()
     .find(|release| name.starts_with(release))
@@ -198,7 +208,9 @@ impl Differences {
         if file.ends_with(".json") {
             let mut stored = read_json(stored);
             if let Some(Value::String(plan)) = stored.get_mut("plan_text") {
-                *plan = plan.replace(STORED_VARIABLE, "********");
+                for value in STORED_VARIABLES {
+                    *plan = plan.replace(&format!("\"{value}\""), "\"********\"");
+                }
             }
             let mut found = serde_json::from_slice::<Value>(found).unwrap();
             remove_added_checks(&mut found);
@@ -499,6 +511,7 @@ fn the_folder_of_every_released_benchmark_opens() {
         ),
         (SIXTH_RELEASE, &["200 records/s"]),
         (SEVENTH_RELEASE, &["199 records/s"]),
+        (EIGHTH_RELEASE, &["200 records/s"]),
     ] {
         let folder = unpack(&format!("{release}/bench"));
         let output = chaos_in(folder.path(), &["report", "."]);
@@ -539,6 +552,40 @@ fn runs_of_the_seventh_release() {
                 .status
                 .success()
         );
+    }
+}
+
+#[test]
+fn runs_of_the_eighth_release() {
+    for (name, count) in [
+        ("programs", 1),
+        ("bench", 1),
+        ("comparison", 2),
+        ("suite", 1),
+        ("hunt", 3),
+    ] {
+        let archive = format!("{EIGHTH_RELEASE}/{name}");
+        assert_reports(&archive, count);
+        assert_files(&archive);
+    }
+    for (archive, plan) in [
+        ("7d58ba32/bench", "plan.toml"),
+        ("7d58ba32/hunt", "unconfirmed-1.toml"),
+    ] {
+        let output = chaos_in(unpack(archive).path(), &["plan", "check", plan]);
+        assert!(output.status.success(), "{}", crate::program::text(&output));
+    }
+}
+
+#[test]
+fn the_value_of_env_that_the_eighth_release_stored_is_in_no_report() {
+    let run = unpack("7d58ba32/programs");
+    let read = |name: &str| fs::read_to_string(run.path().join(name)).unwrap();
+    assert!(read("run.json").contains("made-up-4711"));
+    assert!(chaos_in(run.path(), &["report", "."]).status.success());
+    let output = chaos_in(run.path(), &["report", ".", "--json"]);
+    for report in [crate::program::text(&output), read("report.html")] {
+        assert!(report.contains("SECRET_KEY_BASE") && !report.contains("made-up-4711"));
     }
 }
 
