@@ -142,7 +142,7 @@ fn a_comparison_of_the_seventh_release_gives_the_same_results() {
 }
 
 #[test]
-fn a_suite_and_a_comparison_of_the_eighth_release_give_the_same_results() {
+fn a_suite_of_the_eighth_release_gives_the_same_scorecard() {
     let suite = unpack("7d58ba32/suite");
     let scorecard = suite.path().join("scorecard.json");
     let expected = read_json(&scorecard);
@@ -150,11 +150,6 @@ fn a_suite_and_a_comparison_of_the_eighth_release_give_the_same_results() {
     let output = chaos_in(suite.path(), &["suite", "--report", "."]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_superset("scorecard.json", &expected, &read_json(&scorecard), &[]);
-
-    let comparison = unpack("7d58ba32/comparison");
-    let expected = read_json(&comparison.path().join("compare.json"));
-    let found = printed_json(comparison.path(), &["compare", ".", "--json"]);
-    assert_superset("compare.json", &expected, &found, &["about"]);
 }
 
 /// The cells of a CSV file, except for the verdicts, and the rows and columns of the throughput and

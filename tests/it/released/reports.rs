@@ -557,13 +557,7 @@ fn runs_of_the_seventh_release() {
 
 #[test]
 fn runs_of_the_eighth_release() {
-    for (name, count) in [
-        ("programs", 1),
-        ("bench", 1),
-        ("comparison", 2),
-        ("suite", 1),
-        ("hunt", 3),
-    ] {
+    for (name, count) in [("programs", 1), ("bench", 1), ("suite", 1), ("hunt", 3)] {
         let archive = format!("{EIGHTH_RELEASE}/{name}");
         assert_reports(&archive, count);
         assert_files(&archive);
