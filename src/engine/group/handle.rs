@@ -28,7 +28,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct RunningGroup<M: ClientFactory> {
     pub(super) group: Arc<Group<M>>,
     senders: JoinSet<()>,
-    reporter: AbortOnDropHandle<SecondReporter>,
+    reporter: AbortOnDropHandle<(SecondReporter, i64)>,
     stop_reporting: CancellationToken,
 }
 
@@ -84,18 +84,22 @@ impl<M: ClientFactory> RunningGroup<M> {
         self.senders.shutdown().await;
         fail_blocked_records(&self.group);
         self.stop_reporting.cancel();
-        let Ok(mut reporter) = self.reporter.await else {
+        let Ok((mut reporter, unreported)) = self.reporter.await else {
             return;
         };
         let now = clock.now();
         let steady = self.group.recorder.events.origin();
-        reporter.report(
-            now,
-            second_of(now, steady),
-            self.group.stop.borrow().end,
-            &clock,
-            &self.group.snapshots(),
-        );
+        let last = second_of(now, steady);
+        // A second can have ended just before the reports stopped, and needs its own row.
+        for second in unreported.min(last)..=last {
+            reporter.report(
+                second_end(second, steady).min(now),
+                second,
+                self.group.stop.borrow().end,
+                &clock,
+                &self.group.snapshots(),
+            );
+        }
         emit_final_events(&self.group, now, &reporter.counts(), &cached).await;
     }
 }
@@ -114,19 +118,20 @@ async fn all_ended(tasks: &mut JoinSet<()>) {
     while tasks.join_next().await.is_some() {}
 }
 
+/// Returns the reporter, and the first second that it has not reported.
 async fn report_seconds<M: ClientFactory>(
     group: Arc<Group<M>>,
     mut reporter: SecondReporter,
     load_start: Moment,
     stop_reporting: CancellationToken,
-) -> SecondReporter {
+) -> (SecondReporter, i64) {
     let steady = group.recorder.events.origin();
     let mut second = second_of(group.clock.now().max(load_start), steady);
     loop {
         let end = second_end(second, steady);
         tokio::select! {
             () = tokio::time::sleep_until(group.clock.instant_of(end)) => {}
-            () = stop_reporting.cancelled() => return reporter,
+            () = stop_reporting.cancelled() => return (reporter, second),
         }
         reporter = report_second(&group, reporter, end, second).await;
         second += 1;

@@ -454,6 +454,21 @@ async fn a_steady_group_sends_all_due_records_without_gaps() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_group_that_ends_just_after_a_second_reports_that_second() {
+    // The end and the timer of that second are ready together, and either can be seen first.
+    for _ in 0..32 {
+        let harness = Harness::start(&open(20.0));
+        let load_end = harness.start + Duration::from_millis(2_500);
+        harness.handle.stop_sending(load_end);
+        harness.until(2_990).await;
+        tokio::time::advance(Duration::from_millis(15)).await;
+        let reported = harness.finish(Duration::ZERO).await;
+        let seconds = Vec::from_iter(reported.seconds.iter().map(|row| row.second));
+        assert_eq!(seconds, [-1, 0, 1, 2]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_blocked_producer_delays_no_other_and_skips_nothing() {
     let harness = Harness::start(&open(20.0));
     harness.set_at(1_010, 0, Behaviour::Blocks).await;
