@@ -55,7 +55,7 @@ Use these names for `metric` in `[[expect]]`.
 const PROPERTIES: &str = "
 ## Producer properties
 
-Plans use the property names of the Java producer 4.3, and validation rejects the values that Java \
+Plans use the property names of the Java producer 4.4, and validation rejects the values that Java \
                           rejects, except for letter case.
 Unless noted, the native producer implements a property as Java does. Other engines follow their \
                           own clients.
