@@ -10,9 +10,25 @@
 
 pub(crate) mod addresses;
 pub(crate) mod delegation;
-#[cfg(target_os = "linux")]
+#[cfg(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+))]
 mod filter;
 pub(crate) mod processes;
 pub(crate) mod reaper;
 pub(crate) mod rules;
 pub(crate) mod sockets;
+
+#[cfg(not(all(
+    target_os = "linux",
+    any(target_arch = "x86_64", target_arch = "aarch64")
+)))]
+mod filter {
+    use super::reaper::Report;
+    use super::rules::Rules;
+
+    pub(super) fn install(_: Rules, _: impl Fn(Report)) -> std::io::Result<()> {
+        Err(std::io::ErrorKind::Unsupported.into())
+    }
+}
