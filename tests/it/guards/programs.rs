@@ -88,6 +88,40 @@ async fn a_program_that_uses_localhost_gets_the_option_that_connects_it() {
 }
 
 #[tokio::test]
+async fn a_program_that_prefers_mptcp_is_blocked() {
+    let fake = Fake::start(State::Healthy);
+    let port = fake.listeners[0].port;
+    let script = format!(
+        "import socket, time
+try:
+    client = socket.socket(proto=262)
+except OSError:
+    client = socket.socket()
+client.connect(('127.0.0.1', {port}))
+open('connected', 'w')
+time.sleep(600)"
+    );
+    fake.write("client.py", &script);
+    fake.write_application("exec python3 client.py", "");
+    let mut run = Started::of(fake.chaos(RUN));
+    run.assert_end(Some(3), "the connection was blocked").await;
+    assert!(!fake.folder.path().join("connected").exists());
+}
+
+#[tokio::test]
+async fn a_helper_can_serve_on_one_of_kafkas_usual_ports() {
+    let fake = Fake::start(State::Healthy);
+    fake.write_application(
+        "exec 3<>/dev/tcp/127.0.10.1/9093 && echo >connected; sleep 600",
+        "[[helper]]\nname = 'alerts'\nready.output = 'Serving'\ncommand = ['python3', '-u', '-m', \
+         'http.server', '--bind', '127.0.10.1', '9093']",
+    );
+    let mut run = Started::of(fake.chaos(RUN));
+    fake.line_in("connected", &mut run).await;
+    interrupt(run).await;
+}
+
+#[tokio::test]
 async fn the_flag_lets_the_command_reach_the_address_that_it_names() {
     let fake = Fake::start(State::Healthy);
     let broker = &fake.listeners[1];
@@ -230,13 +264,16 @@ async fn a_step_reaches_every_process_of_an_instance() {
 #[test]
 fn a_command_that_works_elsewhere_is_refused_with_the_line_to_write() {
     let fake = Fake::start(State::Healthy);
+    for program in ["docker", "gradlew"] {
+        fake.write(program, "#!/bin/sh\ntouch started");
+    }
     for (table, line) in [
         (
-            "[[apps]]\nname = 'app'\ncommand = ['docker', 'run', 'billing']",
+            "[[apps]]\nname = 'app'\ncommand = ['./docker', 'run', 'billing']",
             "write `image = \"IMAGE\"`",
         ),
         (
-            "[[apps]]\nname = 'app'\ncommand = ['true']\n[[check]]\ncommand = ['docker', 'exec', \
+            "[[apps]]\nname = 'app'\ncommand = ['true']\n[[check]]\ncommand = ['./docker', 'exec', \
              'kafka', 'true']",
             "add that service to `with`",
         ),
@@ -251,6 +288,7 @@ fn a_command_that_works_elsewhere_is_refused_with_the_line_to_write() {
             assert!(output.contains(line), "{output}");
         }
     }
+    assert!(!fake.folder.path().join("started").exists());
 }
 
 #[tokio::test]

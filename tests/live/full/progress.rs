@@ -99,10 +99,12 @@ async fn a_crash_at_start_up_ends_the_run_before_its_steps() {
 #[tokio::test]
 async fn a_kill_that_reaches_only_a_wrapper_fails() {
     let _turn = support::turn(1).await;
-    let producer =
-        "examples/out/confluent-kafka/bin/python examples/confluent-kafka/producer.py orders";
+    let command = "docker run --network=host --entrypoint=/opt/kafka/bin/kafka-run-class.sh \
+                   chaos-kafka:4.3.0 org.apache.kafka.tools.VerifiableProducer \
+                   --bootstrap-server={bootstrap} --topic=orders --throughput=20";
     let keys = format!(
-        r#"command = ["sh", "-c", "setsid timeout -s KILL 40 {producer} > /dev/null & wait"]"#
+        "command = {:?}\nstart-within = '2m'",
+        Vec::from_iter(command.split(' '))
     );
     let rest = "[phases]\nwarmup = \"2s\"\nsteady = \"2s\"\nrecovery = \"1s\"\n[[step]]\nat = \
                 \"0s\"\nkill = { member = \"app/0\" }";
