@@ -260,8 +260,8 @@ fn every_metric_has_a_known_answer() {
 
 #[test]
 fn every_row_of_the_headline_has_a_known_answer() {
-    // This one only quotes other text.
-    const QUOTES: [&str; 1] = ["Command"];
+    // These only quote other text.
+    const QUOTES: [&str; 2] = ["Command", "Settings"];
     let source = concat!(
         include_str!("../../../report/headline.rs"),
         include_str!("../../../report/headline/traffic.rs")
