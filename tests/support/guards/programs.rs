@@ -246,7 +246,10 @@ impl Cluster<'_> {
         let mut started = Started::of(command);
         let done = format!("{seconds}1");
         until("the program's requests", async || {
-            started.has_ended() || !sleepers(&done).is_empty()
+            started.has_ended()
+                || [&seconds, &done]
+                    .iter()
+                    .all(|time| !sleepers(time).is_empty())
         })
         .await;
         let expected = row.expected();
