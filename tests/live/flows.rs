@@ -17,7 +17,7 @@ flow = [{ from = "orders", to = "copies" }]
 check = [{ name = "count", command = ["sh", "-c", 'grep -c "is_resent.:false.*gold" "$CHAOS_INPUTS"'] }]
 helper = [
   { name = "service", command = ["sh", "-c", "echo up; exec sleep 600"], ready = { output = "up" } },
-  { name = "driver", command = ["sh", "-c", "echo $KAFKA_BOOTSTRAP_SERVERS done"] },
+  { name = "driver", command = ["sh", "-c", "echo ${KAFKA_BOOTSTRAP_SERVERS%%:*} done"] },
 ]
 phases = { warmup = "1s", steady = "2s", recovery = "10s" }
 step = [{ at = "0s", resend = { topic = "orders", records = 3 } }, { at = "0s", poison = { topic = "orders", partition = 1, kind = "tombstone" } }]
@@ -76,7 +76,7 @@ fn checked(results: Results) -> Results {
         json!([
             ["count", 0, ["240"]],
             ["service", 143, ["up"]],
-            ["driver", 0, ["done"]]
+            ["driver", 0, ["127.0.0.1 done"]]
         ])
     );
     for reader in run["consumers"].as_array().unwrap() {
