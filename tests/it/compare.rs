@@ -268,6 +268,7 @@ fn two_runs_are_compared_by_their_problems_and_the_key_in_which_their_plans_diff
     );
 
     for (first, second, expected_code, start) in [
+        (&earliest, &latest, 1, "RESET: "),
         (&latest, &again, 1, "No variant avoids the harm: "),
         (&earliest, &twin, 0, "Every variant passed; "),
     ] {

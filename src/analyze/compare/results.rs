@@ -112,6 +112,20 @@ impl ComparisonFindings {
             .find(is_found)
             .unwrap_or(Verdict::Unknown)
     }
+
+    /// The worst verdict of the variants after the baseline. Without any, that of the baseline.
+    pub(crate) fn verdict_after_baseline(&self) -> Verdict {
+        let judged = match &self.variants[..] {
+            [] => return Verdict::Unknown,
+            [_, later @ ..] if !later.is_empty() => later,
+            baseline => baseline,
+        };
+        let verdicts = Vec::from_iter(judged.iter().map(|variant| self.verdict_of(variant)));
+        [Verdict::Fail, Verdict::Unknown]
+            .into_iter()
+            .find(|verdict| verdicts.contains(verdict))
+            .unwrap_or(Verdict::Pass)
+    }
 }
 
 /// The size of the permutation test for the pair of variants with the most permutations.

@@ -52,7 +52,9 @@ Ctrl-C stops the current run, removes the cluster and reports the finished runs;
                         continues.
 Exit codes: 0 a variant passed; 1 none passed, aborted, or worse than --baseline; 2 invalid \
                         arguments;
-3 environment error; 4 no variant has a known verdict; 130 interrupted.")]
+3 environment error; 4 no variant has a known verdict; 130 interrupted.
+With run directories, every variant after the first must pass: 1 if one failed, 4 if one is \
+                        unknown.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "variants"])]

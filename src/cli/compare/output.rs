@@ -47,8 +47,7 @@ pub(super) enum Destination<'a> {
     Rewrite(&'a Path),
 }
 
-/// Compares the variants, writes the files and prints the table. The exit code is that of the best
-/// variant.
+/// Compares the variants, writes the files and prints the table.
 pub(super) fn print_report(
     variants: &[VariantRuns],
     options: OutputOptions<'_>,
@@ -87,7 +86,13 @@ pub(super) fn print_report(
     {
         writeln!(out, "Report: {}", folder.join(COMPARE).display())?;
     }
-    Ok(Exit::from(findings.best_verdict()))
+    // A comparison of values looks for one that passes. Runs that are given in order check a
+    // change, which the runs from before it cannot excuse.
+    let verdict = match options.manifest {
+        Some(_) => findings.best_verdict(),
+        None => findings.verdict_after_baseline(),
+    };
+    Ok(Exit::from(verdict))
 }
 
 /// For each variant with failed or indeterminate records, the errors of its first such run.

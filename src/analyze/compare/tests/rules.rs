@@ -624,3 +624,28 @@ fn one_run_of_an_unoptimised_build_causes_a_warning() {
             .contains("not optimised")
     );
 }
+
+#[test]
+fn every_variant_after_the_baseline_must_pass() {
+    use Verdict::{Fail, Hang, Pass, Unknown};
+    let table: [(&[Verdict], Verdict); 8] = [
+        (&[Pass, Fail], Fail),
+        (&[Pass, Hang, Pass], Fail),
+        (&[Pass, Unknown], Unknown),
+        (&[Pass, Unknown, Fail], Fail),
+        (&[Fail, Pass], Pass),
+        (&[Unknown, Pass], Pass),
+        (&[Fail], Fail),
+        (&[], Unknown),
+    ];
+    for (verdicts, expected) in table {
+        let mut variants = Vec::new();
+        for (verdict, order) in verdicts.iter().zip(1..) {
+            let mut runs = runs(order, &[1.0]);
+            runs[0].verdict = *verdict;
+            variants.push(variant(&order.to_string(), runs));
+        }
+        let found = compare(&variants, Options::default());
+        assert_eq!(found.verdict_after_baseline(), expected, "{verdicts:?}");
+    }
+}
