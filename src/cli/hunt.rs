@@ -57,7 +57,7 @@ pub(super) struct Arguments {
     /// Search until every fault has been tried, in place of --for
     #[arg(long, conflicts_with = "time")]
     until_complete: bool,
-    /// Make the verdict UNKNOWN instead of PASS if faults are left
+    /// Make the verdict UNKNOWN instead of PASS if pairs of faults are left, too
     #[arg(long)]
     require_complete: bool,
     /// Run this many trials at once, if the application keeps no state outside Kafka
@@ -433,7 +433,13 @@ mod tests {
         let summary = state.search.summary(false);
         let mut json = serde_json::to_value(&summary).unwrap();
         json.as_object_mut().unwrap().retain(|field, _| {
-            !["faults_left", "time_left_ms", "warnings"].contains(&field.as_str())
+            let added = [
+                "faults_left",
+                "single_faults_left",
+                "time_left_ms",
+                "warnings",
+            ];
+            !added.contains(&field.as_str())
         });
         // That release named each of the faults.
         let mut stored: serde_json::Value = serde_json::from_str(&released("hunt.json")).unwrap();

@@ -133,6 +133,11 @@ impl HuntFault {
         self.is_step() || self.needs_timeout()
     }
 
+    /// Whether the clean run alone puts it on the list. Pairs are added as the hunt goes on.
+    pub(super) fn is_single(&self) -> bool {
+        self.0.len() == 1 || self.outage().is_some()
+    }
+
     /// The failure that lasts while its second injection acts.
     pub(super) fn outage(&self) -> Option<&RequestFault> {
         match &self.0[..] {

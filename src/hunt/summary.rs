@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::evidence::Evidence;
-use super::fault::{Injection, Purpose, Trial};
+use super::fault::{HuntFault, Injection, Purpose, Trial};
 use super::outcome::{Nature, SymptomKind};
 use super::search::{Search, Status};
 use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
-use crate::digits::joined;
+use crate::digits::{counted, joined};
 use crate::ids::ClientPhase;
 use crate::ordering::CollectTree;
 
@@ -33,6 +33,8 @@ pub(crate) struct Summary {
     /// Those of the faults not tried that more time would try. The others never fired, or a finding
     /// or a note explains them.
     pub(crate) faults_left: usize,
+    /// Those of them that are no pairs. PASS needs every single fault.
+    pub(crate) single_faults_left: usize,
     /// An estimate. The list grows while pairs are found.
     pub(crate) time_left_ms: Option<u64>,
     pub(crate) findings: Vec<Finding>,
@@ -47,6 +49,9 @@ pub(crate) struct Summary {
     /// A run without any fault has shown a symptom.
     #[serde(skip)]
     pub(crate) fails_without_fault: bool,
+    /// Only the single faults that are left keep it from passing.
+    #[serde(skip)]
+    pub(crate) is_out_of_time: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -152,17 +157,22 @@ impl Search {
     }
 
     pub(crate) fn faults_left(&self) -> usize {
-        let awaits_isolation = |position: usize| {
+        self.untried().count()
+    }
+
+    /// The faults that more time would try.
+    fn untried(&self) -> impl Iterator<Item = &HuntFault> {
+        let awaits_isolation = move |position: usize| {
             matches!(
                 self.entries[position].status,
                 Status::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating
             ) && self.result_of_entry(position) == FaultResult::NotTried
         };
         (0..self.entries.len())
-            .filter(|position| {
+            .filter(move |position| {
                 self.is_left(&self.entries[*position]) || awaits_isolation(*position)
             })
-            .count()
+            .map(|position| &self.entries[position].fault)
     }
 
     pub(crate) fn findings(&self) -> usize {
@@ -205,6 +215,18 @@ impl Search {
         if reasons.is_empty() && faults_tried == 0 && !is_interrupted {
             reasons.push("no fault was tried; allow more time with --for".to_owned());
         }
+        let single_faults_left = self.untried().filter(|fault| fault.is_single()).count();
+        let is_out_of_time = single_faults_left > 0
+            && !is_interrupted
+            && reasons.is_empty()
+            && findings.is_empty()
+            && unconfirmed.is_empty();
+        if is_out_of_time {
+            reasons.push(format!(
+                "the time ran out with {} left; continue with --resume, or use --until-complete",
+                counted(single_faults_left, "single fault")
+            ));
+        }
         let verdict = match &findings[..] {
             _ if is_interrupted => Verdict::Interrupted,
             [] if is_failure => Verdict::Fail,
@@ -228,6 +250,7 @@ impl Search {
             faults_tried,
             faults_not_tried: coverage.len() - faults_tried,
             faults_left: self.faults_left(),
+            single_faults_left,
             time_left_ms: self.time_left().map(|time| time.as_millis() as u64),
             findings,
             unconfirmed,
@@ -240,6 +263,7 @@ impl Search {
                 .collect(),
             coverage,
             fails_without_fault: is_failure || failed_controls > 0,
+            is_out_of_time,
         }
     }
 

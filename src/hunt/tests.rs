@@ -248,16 +248,16 @@ fn a_slow_start_repeats_the_clean_run_and_extends_every_warm_up() {
             search.summary(false).verdict,
         )
     };
-    assert_eq!(warm_ups(3, 600), (vec![1], 1, Verdict::Pass));
-    assert_eq!(warm_ups(10, 600), (vec![1, 11], 11, Verdict::Pass));
-    assert_eq!(warm_ups(25, 600), (vec![1, 61], 26, Verdict::Pass));
-    assert_eq!(warm_ups(70, 600), (vec![1, 61, 71], 71, Verdict::Pass));
+    assert_eq!(warm_ups(3, 60_000), (vec![1], 1, Verdict::Pass));
+    assert_eq!(warm_ups(10, 60_000), (vec![1, 11], 11, Verdict::Pass));
+    assert_eq!(warm_ups(25, 60_000), (vec![1, 61], 26, Verdict::Pass));
+    assert_eq!(warm_ups(70, 60_000), (vec![1, 61, 71], 71, Verdict::Pass));
     assert_eq!(warm_ups(u64::MAX, 600), (vec![1, 61], 1, Verdict::Unknown));
     assert_eq!(warm_ups(25, 120), (vec![1], 1, Verdict::Unknown));
 }
 
 #[test]
-fn a_healthy_application_passes_and_the_untried_faults_are_counted() {
+fn a_healthy_application_has_no_finding_and_the_untried_faults_are_counted() {
     let summary = hunt(&|_, _| None);
     assert_eq!(
         (
@@ -265,7 +265,7 @@ fn a_healthy_application_passes_and_the_untried_faults_are_counted() {
             summary.findings.len(),
             summary.unconfirmed.len()
         ),
-        (Verdict::Pass, 0, 0)
+        (Verdict::Unknown, 0, 0)
     );
     assert!(
         summary.faults_tried > 100 && summary.faults_not_tried > 0,
@@ -445,7 +445,7 @@ fn faults_with_one_cause_are_one_finding() {
 
 #[test]
 fn a_slow_recovery_is_a_note_and_not_a_finding() {
-    let summary = hunt_with(TEN_MINUTES, |trial| {
+    let summary = hunt_with(100 * TEN_MINUTES, |trial| {
         let (outcome, took) = simulate(trial, &|trial, fault| {
             on("the leaders move", SymptomKind::Hang)(trial, fault)
                 .filter(|_| trial.grace.is_some())
@@ -623,6 +623,31 @@ fn the_short_wait_covers_a_start_and_a_heartbeat_of_any_group_protocol() {
         ..Profile::default()
     };
     assert_eq!(profile.recovery_limit(), Duration::from_secs(5 + 6 + 5));
+}
+
+#[test]
+fn a_hunt_passes_only_when_every_single_fault_was_tried() {
+    let mut search = new_search(1);
+    continue_hunt(&mut search, 100 * TEN_MINUTES, |trial| {
+        simulate(trial, &|_, _| None)
+    });
+    let with_one_left = |is_single: bool| {
+        let mut search = search.clone();
+        let mut entries = search.entries.iter_mut();
+        let entry = entries.find(|entry| entry.fault.is_single() == is_single);
+        entry.unwrap().status = super::search::Status::Pending;
+        search.summary(false)
+    };
+    let without_pair = with_one_left(false);
+    assert_eq!(
+        (without_pair.verdict, without_pair.faults_left),
+        (Verdict::Pass, 1)
+    );
+    let without_single = with_one_left(true);
+    assert_eq!(
+        (without_single.verdict, without_single.single_faults_left),
+        (Verdict::Unknown, 1)
+    );
 }
 
 #[test]

@@ -72,8 +72,14 @@ fn headline(summary: &Summary) -> String {
         .map(|ms| format!("; the rest would take about {}", time(ms)));
     let trials = counted(summary.trials as usize, "trial");
     let took = time(summary.duration_ms);
+    let opening = if summary.is_out_of_time {
+        let left = counted(summary.single_faults_left, "single fault");
+        format!("Ran out of time with {left} left, so the verdict is UNKNOWN. Found")
+    } else {
+        "Found".to_owned()
+    };
     format!(
-        "Found {found} in {trials} ({took}), {tried}{}",
+        "{opening} {found} in {trials} ({took}), {tried}{}",
         rest.unwrap_or_default()
     )
 }

@@ -285,6 +285,18 @@ fn requesters_have_a_part_of_their_own() {
 }
 
 #[test]
+fn the_first_line_of_a_hunt_says_that_its_time_ran_out() {
+    let mut summary = crate::hunt::Search::default().summary(false);
+    summary.is_out_of_time = true;
+    summary.single_faults_left = 12;
+    let text = crate::report::hunt::text(&summary, &Default::default(), "hunt".as_ref(), false);
+    assert!(
+        text.starts_with("Ran out of time with 12 single faults left, so the verdict is UNKNOWN."),
+        "{text}"
+    );
+}
+
+#[test]
 fn the_first_line_of_a_hunt_gives_the_share_that_was_tried() {
     let first_line = |tried, left, time_left_ms| {
         let mut summary = crate::hunt::Search::default().summary(false);
