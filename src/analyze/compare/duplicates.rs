@@ -26,7 +26,8 @@ impl<'a> DistinctMetric<'a> {
     }
 }
 
-/// The unit and each run's value as bits: only exactly equal metrics are merged.
+/// The unit, and each run's value and each variant's bound as bits: only exactly equal metrics are
+/// merged.
 type ValueBits = (&'static str, Vec<Option<u64>>);
 
 /// The distinct metrics, in their original order. Constant metrics are never merged: they are not
@@ -38,7 +39,7 @@ pub(super) fn distinct<'a>(
     let mut seen: BTreeMap<ValueBits, usize> = BTreeMap::new();
     let mut found: Vec<DistinctMetric<'a>> = Vec::new();
     for metric in metrics {
-        let values: Vec<Option<u64>> = variants
+        let mut values: Vec<Option<u64>> = variants
             .iter()
             .flat_map(|variant| variant.values(&metric.name))
             .map(|value| value.map(f64::to_bits))
@@ -46,6 +47,9 @@ pub(super) fn distinct<'a>(
         if values.windows(2).all(|pair| pair[0] == pair[1]) {
             found.push(DistinctMetric::without_aliases(metric));
             continue;
+        }
+        for variant in variants {
+            values.push(variant.median_bound(&metric.name).map(f64::to_bits));
         }
         let at = *seen
             .entry((metric.unit.name(), values))

@@ -10,10 +10,12 @@ use crate::analyze::compare::permutation::{
     MetricSample, SECONDARY_WEIGHT, p_values, permutations_max,
 };
 use crate::analyze::compare::results::{
-    Basis, DifferenceFinding, Judgement, MetricFinding, Permutations,
+    Basis, DifferenceFinding, Judgement, MetricFinding, Permutations, VariantMetric,
 };
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics};
-use crate::analyze::compare::sample::{Sample, float, mean, summary_statistics, variance_floor};
+use crate::analyze::compare::sample::{
+    Sample, float, mean, median, summary_statistics, variance_floor,
+};
 use crate::analyze::compare::welch::Welch;
 use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
 use crate::ordering::Order;
@@ -26,16 +28,33 @@ pub(super) struct UsableVariant<'a> {
 }
 
 impl UsableVariant<'_> {
-    pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
+    fn of_each_run(&self, name: &MetricName) -> Vec<Option<&RunMetric>> {
         self.runs
             .iter()
-            .map(|run| {
-                run.metrics
-                    .iter()
-                    .find(|metric| metric.name == *name)?
-                    .value
-            })
+            .map(|run| run.metrics.iter().find(|metric| metric.name == *name))
             .collect()
+    }
+
+    /// Each run's value. If a run has only a lower bound, there are none, because the other runs
+    /// alone would look too good.
+    pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
+        let metrics = self.of_each_run(name);
+        if has_bound(&metrics) {
+            return vec![None; metrics.len()];
+        }
+        metrics.into_iter().map(|metric| metric?.value).collect()
+    }
+
+    /// A lower bound of the median, if a run has only a lower bound. 0 is none.
+    pub(super) fn median_bound(&self, name: &MetricName) -> Option<f64> {
+        let metrics = self.of_each_run(name);
+        if !has_bound(&metrics) {
+            return None;
+        }
+        let bounds = metrics.into_iter().flatten();
+        let mut bounds = Vec::from_iter(bounds.filter_map(|run| run.value.or(run.at_least)));
+        bounds.sort_by(f64::total_cmp);
+        median(&bounds).filter(|bound| *bound > 0.0)
     }
 
     pub(super) fn known_values(&self, name: &MetricName) -> Vec<f64> {
@@ -50,6 +69,11 @@ impl UsableVariant<'_> {
             .filter_map(|(run, value)| Some((run.order, value?)))
             .collect()
     }
+}
+
+fn has_bound(metrics: &[Option<&RunMetric>]) -> bool {
+    let mut known = metrics.iter().flatten();
+    known.any(|metric| metric.at_least.is_some())
 }
 
 struct Test {
@@ -91,7 +115,11 @@ pub(super) fn metrics(
     let mut tests = Vec::new();
     for (at, metric) in metrics.iter_mut().enumerate() {
         for (pair, variant) in variants.iter().enumerate().skip(1) {
+            let is_bounded = [0, pair]
+                .iter()
+                .any(|at| metric.variants[*at].at_least.is_some());
             let welch = match basis {
+                _ if is_bounded => Err(Judgement::LowerBound),
                 Basis::Runs => of_runs(&variants[0], variant, metric, variants.len() - 1),
                 Basis::Seconds => of_seconds(&variants[0], variant, metric),
             };
@@ -167,7 +195,10 @@ fn summarise(
     let of_variant = |variant: &UsableVariant<'_>| {
         let known = variant.known_values(&metric.name);
         let unknown = variant.runs.len() - known.len();
-        summary_statistics(known, unknown, metric.unit)
+        VariantMetric {
+            at_least: variant.median_bound(&metric.name),
+            ..summary_statistics(known, unknown, metric.unit)
+        }
     };
     MetricFinding {
         name: metric.name.clone(),

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::analyze::compare::harm::HarmFinding;
 use crate::analyze::compare::runs::MetricName;
+use crate::analyze::compare::values::value;
 use crate::analyze::count::Count;
 use crate::analyze::findings::Verdict;
 use crate::model::Unit;
@@ -247,6 +248,9 @@ pub(crate) struct VariantMetric {
     pub(crate) runs: usize,
     /// Runs in which it is unknown.
     pub(crate) unknown: usize,
+    /// A lower bound of the median, if a run has only a lower bound. All runs are then unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) at_least: Option<f64>,
     /// Median over runs. This and the following are `None` without values.
     pub(crate) median: Option<f64>,
     /// Mean over runs.
@@ -264,6 +268,21 @@ pub(crate) struct VariantMetric {
     pub(crate) trend: Option<f64>,
     /// Values in the order of the runs.
     pub(crate) values: Vec<f64>,
+}
+
+impl VariantMetric {
+    /// Whether it has a median, or a bound for it.
+    pub(crate) fn is_measured(&self) -> bool {
+        self.median.is_some() || self.at_least.is_some()
+    }
+
+    /// What to show in place of a missing median.
+    pub(crate) fn bound_text(&self, unit: Unit) -> String {
+        match self.at_least {
+            Some(bound) => format!("at least {}", value(unit, bound)),
+            None => "unknown".to_owned(),
+        }
+    }
 }
 
 /// A 99 % confidence interval.
@@ -336,6 +355,8 @@ pub(crate) enum Judgement {
     SameInEveryRun,
     /// One of the variants has no value.
     NotMeasured,
+    /// One of the variants has only a lower bound.
+    LowerBound,
     /// The metric is unknown in more than half of one variant's runs, so the known values may not
     /// be representative.
     KnownInFewRuns {

@@ -161,6 +161,9 @@ pub(crate) struct RunMetric {
     pub(crate) unit: Unit,
     /// A finite value. `None` if it is unknown or there was nothing to measure.
     pub(crate) value: Option<f64>,
+    /// A lower bound, if only that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) at_least: Option<f64>,
     /// Whether it is a main metric.
     pub(crate) is_main: bool,
     /// A short description.
@@ -233,6 +236,7 @@ impl RunMetric {
             name,
             unit,
             value,
+            at_least: None,
             is_main: true,
             about: String::new(),
         }

@@ -80,6 +80,7 @@ pub(super) fn summary_statistics(values: Vec<f64>, unknown: usize, unit: Unit) -
         runs: values.len(),
         unknown,
         median: median(&sorted),
+        at_least: None,
         mean: Some(sample.mean),
         standard_deviation: variance(&values, sample.mean).map(f64::sqrt),
         min: sorted.first().copied(),

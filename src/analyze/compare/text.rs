@@ -248,6 +248,10 @@ fn not_compared(findings: &ComparisonFindings) -> impl Iterator<Item = String> {
             "Not compared, because unknown in most runs of a variant",
             |judgement| matches!(judgement, Judgement::KnownInFewRuns { .. }),
         ),
+        sentence(
+            "Not compared, because a variant has only a lower bound",
+            |judgement| *judgement == Judgement::LowerBound,
+        ),
         sentence("Not measured in at least one variant", |judgement| {
             *judgement == Judgement::NotMeasured
         }),

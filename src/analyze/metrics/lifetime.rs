@@ -2,20 +2,41 @@
 
 use super::Unknown;
 use super::load::statistic_ms;
-use super::outages::statistic;
-use super::scope::{Scope, count, float};
+use super::scope::{Scope, count};
+use super::steps::{Times, slowest};
 use crate::analyze::findings::GroupFinding;
 use crate::model::{Point, Stage, Statistic};
+use crate::record::apps::APP_ENGINE;
 
 impl Scope<'_> {
     pub(super) fn first_ack(&self, stage: Stage, point: Point) -> Result<f64, Unknown> {
         let names = self.groups().map(|group| group.name.as_str());
-        self.measured
-            .analysis
-            .first_acks
-            .over(names, stage)
-            .map(|spread| float(statistic(spread, point)))
-            .ok_or(Unknown::NotSeen)
+        let finished = self.measured.analysis.first_acks.over(names, stage);
+        // Some engines lack a stage, so only a missing acknowledgement shows an unfinished client.
+        let times = Times {
+            finished: Some(finished.ok_or(Unknown::NotSeen)?),
+            unfinished: self
+                .groups()
+                .map(|group| self.never_acknowledged(group))
+                .sum(),
+        };
+        slowest(
+            [times],
+            point,
+            "not every producer had a record acknowledged",
+        )
+    }
+
+    /// The number of a group's clients that had no acknowledgement.
+    fn never_acknowledged(&self, group: &GroupFinding) -> u64 {
+        let is_unreported = group.first_ack_ms.is_none() && group.totals.ok > 0;
+        if group.engine == APP_ENGINE || is_unreported {
+            return 0;
+        }
+        let plan = self.measured.analysis.settings.plan.as_ref();
+        let share = plan.and_then(|plan| plan.producer(&group.name)?.share);
+        let clients = group.producers.div_ceil(share.map_or(1, u32::from));
+        Times::among(group.first_ack_ms, clients.into()).unfinished
     }
 
     /// Picks a value from each group's minimum and maximum cached partition count.

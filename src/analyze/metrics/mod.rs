@@ -69,10 +69,10 @@ pub(crate) enum Unknown {
     /// The client does not report it.
     #[error("the client does not report it")]
     NotReported,
-    /// A part of the count is proven, and the rest is unknown.
+    /// Only a lower bound is known: a part of a count, or a time over those that finished.
     #[error("{why}")]
     AtLeast {
-        /// The proven part.
+        /// The bound, in the metric's unit.
         count: u64,
         /// Why the rest is unknown.
         why: String,

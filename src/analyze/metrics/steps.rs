@@ -28,11 +28,12 @@ impl Scope<'_> {
         slowest(
             of_steps.flat_map(|finding| self.times(finding, layer)),
             point,
+            "not every node or producer was seen to follow the change",
         )
     }
 
     /// The delays until a layer followed, per node and group.
-    fn times(&self, finding: &LayerFinding, layer: &str) -> Vec<Spread> {
+    fn times(&self, finding: &LayerFinding, layer: &str) -> Vec<Times> {
         let is_match = |of: Layer, group: Option<&str>| {
             of.name() == layer && (self.group.is_none() || self.group == group)
         };
@@ -40,8 +41,11 @@ impl Scope<'_> {
             .spreads
             .iter()
             .filter(|spread| is_match(spread.layer, spread.group.as_deref()));
-        let times: Vec<Spread> = spreads.filter_map(|spread| spread.after_ms).collect();
-        if !times.is_empty() {
+        let times = Vec::from_iter(spreads.map(|spread| Times {
+            finished: spread.after_ms,
+            unfinished: spread.not_seen,
+        }));
+        if times.iter().any(|times| times.finished.is_some()) {
             return times;
         }
         let stages = finding
@@ -50,13 +54,24 @@ impl Scope<'_> {
             .flat_map(|waterfall| &waterfall.stages);
         let matching =
             stages.filter(|stage| is_match(stage.layer, stage.group.as_deref()) && !stage.is_down);
-        matching
-            .filter_map(|stage| {
-                stage
-                    .after_ms
-                    .or_else(|| Spread::of([stage.time_ms? - finding.began_ms]))
-            })
-            .collect()
+        let of_stages = Vec::from_iter(matching.map(|stage| {
+            let finished = stage
+                .after_ms
+                .or_else(|| Spread::of([stage.time_ms? - finding.began_ms]));
+            let unfinished = match stage.group {
+                Some(_) => stage.never,
+                None => u64::from(finished.is_none()),
+            };
+            Times {
+                finished,
+                unfinished,
+            }
+        }));
+        if of_stages.is_empty() {
+            times
+        } else {
+            of_stages
+        }
     }
 
     pub(super) fn growth(
@@ -64,7 +79,14 @@ impl Scope<'_> {
         point: Point,
         of: fn(&GrowthFinding) -> Option<Spread>,
     ) -> Result<f64, Unknown> {
-        slowest(self.growths()?.filter_map(of), point)
+        let times = self
+            .growths()?
+            .map(|growth| Times::among(of(growth), growth.producers));
+        slowest(
+            times,
+            point,
+            "not every producer reached the new partitions",
+        )
     }
 
     pub(super) fn growth_never(&self) -> Result<f64, Unknown> {
@@ -91,10 +113,40 @@ impl Scope<'_> {
     }
 }
 
-fn slowest(spreads: impl Iterator<Item = Spread>, point: Point) -> Result<f64, Unknown> {
-    spreads
-        .map(|spread| statistic(spread, point))
-        .max()
-        .map(float)
-        .ok_or(Unknown::NotSeen)
+/// The times of those that finished, and the number of those that never did.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Times {
+    pub(super) finished: Option<Spread>,
+    pub(super) unfinished: u64,
+}
+
+impl Times {
+    pub(super) fn among(finished: Option<Spread>, all: u64) -> Self {
+        Self {
+            finished,
+            unfinished: all.saturating_sub(finished.map_or(0, |spread| spread.count)),
+        }
+    }
+}
+
+/// Those that never finished are the slowest, so without them any statistic is only a lower bound.
+/// `why` then explains that.
+pub(super) fn slowest(
+    all: impl IntoIterator<Item = Times>,
+    point: Point,
+    why: &str,
+) -> Result<f64, Unknown> {
+    let mut slowest_ms = None;
+    let mut is_complete = true;
+    for times in all {
+        slowest_ms = slowest_ms.max(times.finished.map(|spread| statistic(spread, point)));
+        is_complete &= times.unfinished == 0;
+    }
+    if is_complete {
+        return slowest_ms.map(float).ok_or(Unknown::NotSeen);
+    }
+    Err(Unknown::AtLeast {
+        count: slowest_ms.unwrap_or(0).max(0).unsigned_abs(),
+        why: why.to_owned(),
+    })
 }

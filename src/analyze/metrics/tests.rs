@@ -46,6 +46,20 @@ fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
     }
 }
 
+/// The lower bound of a metric over all groups, which must have no exact value.
+fn bound(stream: &Sample, metric: &str, window: &str) -> u64 {
+    let (analysis, findings) = analysis(stream);
+    let key = MetricKey {
+        metric: MetricId::find(metric).unwrap(),
+        group: None,
+        window: Window::read(window),
+    };
+    match MetricSource::of(&analysis, &findings).value_of(&key, &[]) {
+        Err(Unknown::AtLeast { count, .. }) => count,
+        other => panic!("{metric}: {other:?}"),
+    }
+}
+
 /// Two groups; a kill at 12 s with a start at 16 s, as a restart; then a kill at 20 s.
 fn steps() -> Sample {
     Sample::new(&[("steady", 2), ("other", 1)])
@@ -394,7 +408,6 @@ fn layers_and_growth_are_those_of_steps() {
             ("layer.detected.median", "", "step 1", Ok(9_001.0)),
             ("layer.committed.max", "", "kill", Ok(9_012.0)),
             ("layer.servable.max", "", "steps", Ok(9_027.0)),
-            ("layer.client-cache.max", "steady", "steps", Ok(9_040.0)),
             ("layer.delivery.max", "", "steps", Ok(9_300.0)),
             (
                 "layer.detected.max",
@@ -428,17 +441,34 @@ fn layers_and_growth_are_those_of_steps() {
         .step(1, "add-partitions", "orders 3 -> 6", 12_000)
         .counted(Pair("steady", 0, 0), (3, 6), "age", 3, 13_200)
         .first_used(Pair("steady", 0, 4), 13_300);
+    let all_know = grown
+        .clone()
+        .counted(Pair("steady", 1, 0), (3, 6), "age", 3, 14_200);
+    let all_use = all_know.clone().first_used(Pair("steady", 1, 4), 14_400);
+    let one_knows = grown.end(20_000);
+    check(&one_knows, &[("growth.never", "", "steps", Ok(1.0))]);
+    assert_eq!(bound(&one_knows, "growth.cached.max", "steps"), 1_000);
+    assert_eq!(bound(&one_knows, "growth.cached.median", "steps"), 1_000);
+    let one_uses = all_know.end(20_000);
+    assert_eq!(bound(&one_uses, "growth.first-use.max", "steps"), 105);
     check(
-        &grown.end(20_000),
+        &all_use.end(20_000),
         &[
-            ("growth.cached.max", "", "steps", Ok(1_000.0)),
-            ("growth.cached.p99", "steady", "step 1", Ok(1_000.0)),
+            ("growth.cached.max", "", "steps", Ok(2_000.0)),
+            ("growth.cached.p99", "steady", "step 1", Ok(2_000.0)),
             ("growth.cached.median", "", "add-partitions", Ok(1_000.0)),
-            ("growth.first-use.max", "", "steps", Ok(105.0)),
-            ("growth.never", "", "steps", Ok(1.0)),
+            ("growth.first-use.max", "", "steps", Ok(205.0)),
+            ("growth.never", "", "steps", Ok(0.0)),
             ("layer.detected.max", "", "steps", Err("was not read")),
         ],
     );
+}
+
+#[test]
+fn a_layer_that_not_every_producer_reached_has_only_a_bound() {
+    // Only one of the two producers learns of the new leader, 9,040 ms after the kill.
+    let stream = scenarios::killed().end(40_000);
+    assert_eq!(bound(&stream, "layer.client-cache.max", "steps"), 9_040);
 }
 
 #[test]
@@ -461,6 +491,10 @@ fn first_acks_nodes_and_the_generator_have_metrics() {
             });
         }
     };
+    let one_of_two = Sample::new(&[("steady", 2)])
+        .at(-1_900, first_ack("steady", 0, 10_000))
+        .load("steady", -2, 20);
+    assert_eq!(bound(&one_of_two.end(20_000), "first-ack.max", "run"), 10);
     let stream = Sample::new(&[("steady", 2), ("other", 1)])
         .at(-1_900, first_ack("steady", 0, 10_000))
         .at(-1_900, first_ack("steady", 1, 30_000))

@@ -29,7 +29,7 @@ pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 pub(crate) type SignalRow = (Signal, i32, u64, u64, &'static str);
 
 /// A builder of an event stream. Times are in milliseconds since the start of `steady`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Sample {
     pub(crate) events: Vec<TimedEvent>,
 }

@@ -23,8 +23,8 @@ use crate::record::files::{TableWriter, cell};
 /// If the CSV writer fails.
 pub(crate) fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
     let keys = keys(&findings.variants);
-    let statistics =
-        "runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
+    let statistics = "runs,unknown,median,mean,standard_deviation,min,max,low,high,\
+                      interval_of,also,trend,drift,at_least";
     let mut table = with_header("metric,group,window,unit,main,cell", &keys, statistics, &[])?;
     for metric in &findings.metrics {
         for (variant, stats) in findings.variants.iter().zip(&metric.variants) {
@@ -50,6 +50,7 @@ pub(crate) fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
                 aliases(metric),
                 number(stats.trend),
                 drift_tags(metric, &[&variant.name]),
+                number(stats.at_least),
             ]);
             table.write_record(row)?;
         }
@@ -196,6 +197,7 @@ fn judgement_columns(judgement: Judgement) -> [String; 4] {
         }
         Judgement::OneRunEach => ("one-run-each", None, None, None),
         Judgement::SameInEveryRun => ("same-in-every-run", None, None, None),
+        Judgement::LowerBound => ("lower-bound", None, None, None),
         Judgement::NotMeasured => ("not-measured", None, None, None),
         Judgement::KnownInFewRuns { .. } => ("known-in-few-runs", None, None, None),
     };

@@ -83,7 +83,7 @@ fn propagation_metric(findings: &ComparisonFindings) -> &'static str {
         });
         matching
             .flat_map(|finding| &finding.variants)
-            .any(|variant| variant.median.is_some())
+            .any(VariantMetric::is_measured)
     };
     ["growth.cached.max", "layer.client-cache.max"]
         .into_iter()

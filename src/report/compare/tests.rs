@@ -19,6 +19,7 @@ fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> Run
         name,
         unit,
         value,
+        at_least: None,
         about: String::new(),
     }
 }
@@ -127,12 +128,12 @@ fn tables_have_a_row_per_metric_and_variant() {
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 1 + 3 * 2);
     let header = "metric,group,window,unit,main,cell,metadata.max.age.ms,runs,unknown,median,mean,\
-                  standard_deviation,min,max,low,high,interval_of,also,trend,drift";
+                  standard_deviation,min,max,low,high,interval_of,also,trend,drift,at_least";
     assert_eq!(rows[0], header);
     assert_eq!(
         rows[1],
         "outage.max,,steps,ms,true,5s,5s,8,0,11010,11008.75,2128.799,9000,13020,9000,13020,median,\
-         ,-1335.833,"
+         ,-1335.833,,"
     );
     assert!(
         rows[4].starts_with(
@@ -216,9 +217,9 @@ fn drift_is_a_column_of_every_table() {
     let differences = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = variants.lines().collect();
     assert!(
-        rows[1].ends_with(",trend")
-            && rows[2].ends_with(",\"trend, trend-of-cell\"")
-            && rows[3].ends_with(','),
+        rows[1].ends_with(",trend,")
+            && rows[2].ends_with(",\"trend, trend-of-cell\",")
+            && rows[3].ends_with(",,"),
         "{variants}"
     );
     assert!(
@@ -678,4 +679,31 @@ fn names_stay_text_in_markdown() {
         "{text}"
     );
     assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
+}
+
+#[test]
+fn a_variant_with_a_lower_bound_in_one_run_has_only_a_bound_in_every_view() {
+    let mut variants = variants(3);
+    for (variant, values) in variants.iter_mut().zip([[1, 2, 3], [4, 5, 6]]) {
+        for (run, seconds) in variant.runs.iter_mut().zip(values) {
+            let ms = Some(f64::from(seconds) * 1e3);
+            run.metrics = vec![run_metric("growth.cached.max", "steps", Unit::Ms, ms)];
+        }
+    }
+    let slowest = &mut variants[1].runs[2].metrics[0];
+    slowest.at_least = slowest.value.take();
+    let found = compare(&variants, Options::default());
+
+    for view in [screen::render(&found, false), text::render(&found, false)] {
+        assert!(view.contains("at least 5.00 s"), "{view}");
+    }
+    let table = csv::compare_csv(&found).unwrap();
+    assert!(table.trim_end().ends_with(",5000"), "{table}");
+    let file: serde_json::Value =
+        serde_json::from_str(&json::compare_json(&found).unwrap()).unwrap();
+    let figure = &file["figures"][0];
+    assert_eq!(figure["cells"][0]["median"], 2_000.0);
+    assert_eq!(figure["cells"][1]["at_least"], 5_000.0);
+    assert!(figure["cells"][1]["median"].is_null() && file["curve"][1]["seen_ms"].is_null());
+    assert_eq!(figure["differences"][0]["judgement"]["is"], "lower-bound");
 }

@@ -121,12 +121,7 @@ pub(super) fn is_shown(findings: &ComparisonFindings, metric: &MetricFinding) ->
         .iter()
         .any(|difference| difference.judgement == Judgement::Difference);
     let is_main = metric.is_main || metric.name.metric == LONG_RUN_RATE;
-    (differs
-        || is_main
-            && metric
-                .variants
-                .iter()
-                .any(|variant| variant.median.is_some()))
+    (differs || is_main && metric.variants.iter().any(VariantMetric::is_measured))
         && !is_superseded(findings, metric)
 }
 
@@ -177,7 +172,7 @@ pub(super) fn median_text(metric: &MetricFinding, variant: usize) -> String {
         ..
     } = &metric.variants[variant];
     let Some(median) = median else {
-        return "unknown".to_owned();
+        return metric.variants[variant].bound_text(metric.unit);
     };
     let interval = interval.map_or_else(String::new, |interval| {
         format!(" {}", range(metric, interval))
@@ -363,6 +358,7 @@ fn test_result(metric: &MetricFinding, difference: &DifferenceFinding) -> (&'sta
         Judgement::TooFewRuns { needed, .. } => ("no", format!("{needed} runs")),
         Judgement::OneRunEach => ("one run each", String::new()),
         Judgement::SameInEveryRun => ("identical", String::new()),
+        Judgement::LowerBound => ("lower bound", String::new()),
         Judgement::NotMeasured => ("not measured", String::new()),
         Judgement::KnownInFewRuns { known, of } => {
             ("not compared", format!("known in {known} of {of} runs"))

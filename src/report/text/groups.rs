@@ -218,13 +218,18 @@ pub(crate) fn growth(findings: &Findings) -> Titled {
         let from = growth
             .from
             .map_or_else(|| "?".to_owned(), |from| from.to_string());
+        let times = |stats: Option<Spread>| {
+            let is_partial = stats.is_some_and(|stats| stats.count < growth.producers);
+            let bound = if is_partial { "at least " } else { "" };
+            format!("{bound}{}", spread(stats, span_ms))
+        };
         table.row([
             growth.step.to_string(),
             format!("{} {from} -> {}", growth.topic, growth.to),
             growth.group.clone(),
-            spread(growth.cached_ms, span_ms),
+            times(growth.cached_ms),
             or_dash((!growth.by_reason.is_empty()).then(|| counts_by_name(&growth.by_reason))),
-            spread(growth.first_use_ms, span_ms),
+            times(growth.first_use_ms),
             format!("{} of {}", grouped(growth.never), grouped(growth.producers)),
         ]);
     }

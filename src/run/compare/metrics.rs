@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
-use crate::analyze::metrics::MetricValue;
+use crate::analyze::metrics::{MetricValue, Unknown};
 use crate::model::{Groups, Window};
 use crate::ordering::{CollectTree, Order};
 
@@ -53,6 +53,10 @@ fn of_metric(entry: &MetricValue) -> RunMetric {
     RunMetric {
         unit: key.metric.info().unit,
         value: entry.value.clone().ok().filter(|value| value.is_finite()),
+        at_least: match entry.value {
+            Err(Unknown::AtLeast { count, .. }) => Some(count as f64),
+            _ => None,
+        },
         is_main: name.is_main(),
         about: key.metric.info().about.to_owned(),
         name,
@@ -101,7 +105,7 @@ pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
         .flat_map(|variant| &variant.runs)
         .flat_map(|run| &run.metrics);
     let known: BTreeSet<MetricName> = all
-        .filter(|entry| entry.value.is_some())
+        .filter(|entry| entry.value.is_some() || entry.at_least > Some(0.0))
         .map(|entry| entry.name.clone())
         .collect_tree();
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {

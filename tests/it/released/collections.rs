@@ -163,10 +163,9 @@ fn without_throughput(path: &Path) -> Vec<Vec<(String, String)>> {
         .map(Result::unwrap)
         .filter(|row| !row.iter().any(is_left_out));
     let cells = |row: csv::StringRecord| {
-        let kept = header
-            .iter()
-            .zip(&row)
-            .filter(|(column, _)| !is_left_out(column) && *column != "verdict");
+        let kept = header.iter().zip(&row).filter(|(column, _)| {
+            !is_left_out(column) && !["verdict", "at_least"].contains(column)
+        });
         kept.map(|(column, cell)| (column.to_owned(), cell.to_owned()))
             .collect()
     };

@@ -159,6 +159,7 @@ pub(super) fn judgement_text(metric: &MetricFinding, difference: &DifferenceFind
         }
         Judgement::OneRunEach => "one run each: no test possible".to_owned(),
         Judgement::SameInEveryRun => "identical in every run".to_owned(),
+        Judgement::LowerBound => "only a lower bound is known: not compared".to_owned(),
         Judgement::NotMeasured => "not measured in this variant or the baseline".to_owned(),
         Judgement::KnownInFewRuns { known, of } => {
             format!(

@@ -389,7 +389,9 @@ fn result(row: &OverviewRow<'_>) -> &'static str {
     };
     match difference.judgement {
         _ if row.is_calculated() => "calculated",
-        Judgement::NotMeasured | Judgement::KnownInFewRuns { .. } => "not compared",
+        Judgement::NotMeasured | Judgement::LowerBound | Judgement::KnownInFewRuns { .. } => {
+            "not compared"
+        }
         _ if difference.basis == Basis::Seconds => TOO_FEW_RUNS,
         Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => "higher",
         Judgement::Difference => "lower",

@@ -2,7 +2,9 @@
 //! one another.
 
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
-use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement, MetricFinding};
+use crate::analyze::compare::results::{
+    Basis, ComparisonFindings, Judgement, MetricFinding, VariantMetric,
+};
 use crate::analyze::compare::values::value;
 use crate::digits::capitalize;
 
@@ -198,7 +200,7 @@ impl OverviewRow<'_> {
         match stats.median.map(|median| value(self.finding.unit, median)) {
             Some(median) if stats.unknown > 0 => format!("{median} (n={})", stats.runs),
             Some(median) => median,
-            None => "unknown".to_owned(),
+            None => stats.bound_text(self.finding.unit),
         }
     }
 
@@ -229,8 +231,7 @@ impl OverviewRow<'_> {
 
 fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
     let is_known = |finding: &&MetricFinding| {
-        finding.variants.iter().any(|stats| stats.median.is_some())
-            && !is_superseded(findings, finding)
+        finding.variants.iter().any(VariantMetric::is_measured) && !is_superseded(findings, finding)
     };
     let harm = HARM.map(|(metric, label)| (metric, &["run"][..], label, false));
     let rows = harm

@@ -172,8 +172,8 @@ pub(super) fn requests_by_reason() -> Case {
     }
 }
 
-/// Producer N of 200, from 1, reaches each stage after a multiple of N ms. One more never sees the
-/// partitions that are added at 12 s and confirmed 200 ms later.
+/// Producer N of 200, from 1, reaches each stage after a multiple of N ms. The producer of `late`
+/// never sees the partitions that are added at 12 s and confirmed 200 ms later.
 pub(super) fn start_up_and_growth() -> Case {
     let families = [
         ("first-ack.connected", 1),
@@ -194,6 +194,10 @@ pub(super) fn start_up_and_growth() -> Case {
             ],
         )
     };
+    let of_steady = |answer| super::Answer {
+        group: Some("steady"),
+        ..answer
+    };
     let others = [
         is("growth.never", 1),
         is("partitions.cached.min", 3),
@@ -202,19 +206,21 @@ pub(super) fn start_up_and_growth() -> Case {
     Case {
         record: || {
             let pair = |producer| Pair("steady", producer, 4);
-            let sample = Sample::new(&[("steady", 201)]).load("steady", -2, 12);
-            let sample = (0..=200).fold(sample, |sample, producer| {
+            let sample = Sample::new(&[("steady", 200), ("late", 1)])
+                .load("steady", -2, 12)
+                .counted(Pair("late", 0, 4), (0, 3), "start", 2, -1_000);
+            let sample = (0..200).fold(sample, |sample, producer| {
                 sample.counted(pair(producer), (0, 3), "start", 2, -1_000)
             });
             let mut sample = sample
                 .step(1, "add-partitions", "orders 3 -> 6", 12_000)
                 .load("steady", 12, 20);
-            for producer in 1..=200 {
+            for producer in 0..200 {
                 let [connected_us, ready_us, metadata_us, producer_id_us] =
-                    [1, 2, 3, 4].map(|factor| Some(factor * 1_000 * u64::from(producer)));
+                    [1, 2, 3, 4].map(|factor| Some(factor * 1_000 * u64::from(producer + 1)));
                 let group = "steady".to_owned();
-                let ack_us = 5_000 * u64::from(producer);
-                let n = i64::from(producer);
+                let ack_us = 5_000 * u64::from(producer + 1);
+                let n = i64::from(producer + 1);
                 let first = Event::FirstAck {
                     group,
                     producer: ProducerIndex(producer),
@@ -246,15 +252,17 @@ pub(super) fn start_up_and_growth() -> Case {
                     6,
                 );
             }
-            recording(
-                sample.totals("steady", 0, Totals::default(), &[], 3),
-                20_000,
-            )
+            recording(sample.totals("late", 0, Totals::default(), &[], 3), 20_000)
         },
-        answers: families.into_iter().flat_map(of).chain(others).collect(),
+        answers: families
+            .into_iter()
+            .flat_map(of)
+            .map(of_steady)
+            .chain(others)
+            .collect(),
         summary: &[
-            "discovered the 6 partitions of `orders` 0.0 to 2.0 s after the change (200 by age); \
-             1 of 201 never did.",
+            "discovered the 6 partitions of `orders` 0.0 to 2.0 s after the change (200 by age).",
+            "The producer of `late` never discovered the 6 partitions of `orders`.",
         ],
     }
 }
