@@ -142,6 +142,19 @@ impl Scenario {
             && self.steps.iter().all(|step| step.operation.sets_limit())
     }
 
+    /// Whether the load ends as soon as its records are sent, and its backlogs drained.
+    pub(crate) fn ends_with_its_work(&self) -> bool {
+        let has_backlog = self
+            .consumers
+            .iter()
+            .any(|consumer| consumer.backlog_records.is_some());
+        let has_records = self
+            .producers
+            .iter()
+            .all(|group| group.profile.records.is_some());
+        self.is_load_test() && self.steps.is_empty() && (has_backlog || has_records)
+    }
+
     /// The first existing topic that a producer writes to.
     pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
         self.producers

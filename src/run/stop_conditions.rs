@@ -78,18 +78,6 @@ impl Conditions {
     }
 }
 
-fn ends_with_its_work(plan: &Scenario) -> bool {
-    let has_backlog = plan
-        .consumers
-        .iter()
-        .any(|consumer| consumer.backlog_records.is_some());
-    let has_records = plan
-        .producers
-        .iter()
-        .all(|group| group.profile.records.is_some());
-    plan.is_load_test() && plan.steps.is_empty() && (has_backlog || has_records)
-}
-
 /// Makes `events` send a copy to a new thread, if the plan has such a condition. That cancels
 /// `completed` when the work is done, and ends when the result is dropped.
 pub(super) fn start(
@@ -100,7 +88,7 @@ pub(super) fn start(
     screen: Screen,
 ) -> Result<DropGuard, RunError> {
     let ended = CancellationToken::new();
-    if plan.abort_if.is_empty() && !ends_with_its_work(plan) {
+    if plan.abort_if.is_empty() && !plan.ends_with_its_work() {
         return Ok(ended.drop_guard());
     }
     let conditions = Conditions {

@@ -19,6 +19,7 @@ mod groups;
 mod load_profile;
 mod producers;
 mod ramps;
+mod record_counts;
 mod record_sizes;
 mod requesters;
 mod rules;
@@ -253,6 +254,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     consumers::complete(&mut plan, &producer_fields, &consumer_fields, &files);
     apps::add_existing_topics(&mut plan, &app_fields);
     security::check(&plan.cluster, &cluster_fields);
+    record_counts::fit(&mut plan, &phase_fields, &producer_fields);
     ramps::check(&plan, &producer_fields, root.problems);
     record_sizes::check(&plan, &producer_fields);
     if command_config.is_some() {
