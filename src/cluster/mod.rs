@@ -207,6 +207,11 @@ pub trait Cluster: Debug + Send + Sync {
     fn restart_time(&self) -> Duration {
         Duration::ZERO
     }
+    /// How long a node may take to serve while its process runs. `None` if that process cannot be
+    /// seen.
+    fn boot_time_max(&self) -> Option<Duration> {
+        Some(ready::BOOT_TIME_MAX)
+    }
     /// Replaces a node that has ended. [`Cluster::start`] starts the replacement.
     fn replace<'a>(
         &'a self,

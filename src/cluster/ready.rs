@@ -22,6 +22,8 @@ use crate::kafka::zookeeper::{self, ServerStatus};
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A starting node may accept a connection and never respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A JVM that starts in seconds can need minutes on a busy machine.
+pub(super) const BOOT_TIME_MAX: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Default)]
 struct ReadinessPoll {
@@ -34,14 +36,14 @@ struct ReadinessPoll {
 /// Creates a user as soon as the controllers accept requests.
 ///
 /// # Errors
-/// [`ClusterError::NotReady`] after `within`, or as soon as the request is rejected. It includes
-/// the nodes' last log lines.
+/// [`ClusterError::NodeEnded`] as soon as a node exits, [`ClusterError::NotReady`] if the request
+/// is rejected or the controllers do not start in time. Both include the last log lines.
 pub(crate) async fn create_user(
     cluster: &DockerCluster,
     user: &Credentials,
     clock: &Clock,
-    within: Duration,
 ) -> Result<(), ClusterError> {
+    let within = BOOT_TIME_MAX;
     let controllers = cluster
         .nodes()
         .iter()
@@ -51,7 +53,19 @@ pub(crate) async fn create_user(
     let admin = Admin::new(controllers, client, clock.clone())
         .with_call_timeout(RESPONSE_TIMEOUT)
         .with_retry_timeout(within);
-    let Err(error) = admin.enrol(user).await else {
+    let exit = async {
+        loop {
+            if let Err(error) = members(cluster).await {
+                return error;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let enrolled = tokio::select! {
+        enrolled = admin.enrol(user) => enrolled,
+        error = exit => return Err(error),
+    };
+    let Err(error) = enrolled else {
         return Ok(());
     };
     let missing = format!("could not create user {}: {error}", user.user);
@@ -62,7 +76,7 @@ pub(crate) async fn create_user(
     })
 }
 
-/// Waits until the cluster is ready.
+/// Waits until the cluster is ready. `within` counts from when no broker is still starting.
 ///
 /// # Errors
 /// [`ClusterError::NodeEnded`] as soon as a node exits, [`ClusterError::NotReady`] after `within`.
@@ -80,25 +94,12 @@ pub(crate) async fn wait(
     )
     .with_call_timeout(RESPONSE_TIMEOUT)
     .with_retry_timeout(Duration::ZERO);
-    let deadline = clock.now() + within;
+    let began = clock.now();
+    let mut limit = within;
     let mut target = None;
     let mut reported = String::new();
     loop {
-        let mut members = Vec::new();
-        for node in cluster.nodes() {
-            match cluster.state(node.id).await? {
-                NodeState::Exited { code } => {
-                    return Err(ClusterError::NodeEnded {
-                        node: node.id,
-                        code,
-                        log: cluster.log_excerpt(node.id).await,
-                    });
-                }
-                // Not part of the cluster yet.
-                NodeState::NotStarted if node.joins_later => {}
-                _ => members.push(node),
-            }
-        }
+        let members = members(cluster).await?;
         let responses = poll(&admin, &members).await;
         target = target.or_else(|| end_offset(&members, responses.quorum.as_ref()));
         let servers = join_all(cluster.zookeeper().iter().map(zookeeper::status)).await;
@@ -110,9 +111,11 @@ pub(crate) async fn wait(
         let Some(missing) = missing else {
             return Ok(());
         };
-        if clock.now() >= deadline {
+        let elapsed = clock.now().since(began);
+        limit = extended(limit, within, elapsed, &responses);
+        if elapsed >= limit {
             return Err(ClusterError::NotReady {
-                within,
+                within: Duration::from_secs(limit.as_secs()),
                 missing,
                 log: all_log_excerpts(cluster).await,
             });
@@ -125,6 +128,40 @@ pub(crate) async fn wait(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// The nodes that are part of the cluster. It fails if one of them has exited.
+async fn members(cluster: &DockerCluster) -> Result<Vec<&Node>, ClusterError> {
+    let mut members = Vec::new();
+    for node in cluster.nodes() {
+        match cluster.state(node.id).await? {
+            NodeState::Exited { code } => {
+                return Err(ClusterError::NodeEnded {
+                    node: node.id,
+                    code,
+                    log: cluster.log_excerpt(node.id).await,
+                });
+            }
+            // Not part of the cluster yet.
+            NodeState::NotStarted if node.joins_later => {}
+            _ => members.push(node),
+        }
+    }
+    Ok(members)
+}
+
+/// The time that the cluster gets to become ready, after a poll at `elapsed`. A broker that runs
+/// and does not respond is still starting.
+fn extended(
+    limit: Duration,
+    within: Duration,
+    elapsed: Duration,
+    responses: &ReadinessPoll,
+) -> Duration {
+    if unresponsive(responses).is_none() {
+        return limit;
+    }
+    limit.max((elapsed + within).min(BOOT_TIME_MAX))
 }
 
 async fn poll(admin: &Admin, nodes: &[&Node]) -> ReadinessPoll {
@@ -437,6 +474,21 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn the_time_of_a_broker_that_is_still_starting_does_not_count() {
+        let within = Duration::from_secs(90);
+        let limit_at = |seconds, view| {
+            let responses = ReadinessPoll {
+                quorum: None,
+                views: vec![(BrokerId(1), view)],
+            };
+            extended(within, within, Duration::from_secs(seconds), &responses).as_secs()
+        };
+        assert_eq!(limit_at(80, Some(view(&[1], &[1]))), 90);
+        assert_eq!(limit_at(80, None), 80 + 90);
+        assert_eq!(limit_at(299, None), 300);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Progress and outcomes of running steps.
 
 use std::fmt;
+use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::fault::operation::Operation;
@@ -78,6 +79,9 @@ pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
 
     /// A broker that is down has lost its whole disk, or what it had not flushed.
     fn removed_data(&self, _node: BrokerId, _is_whole_disk: bool, _at: Moment) {}
+
+    /// A node that was started this long ago runs, and does not serve yet.
+    fn still_starting(&self, _node: BrokerId, _elapsed: Duration, _at: Moment) {}
 
     /// Always called, unless the run is cut off.
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome);

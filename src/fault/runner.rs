@@ -4,12 +4,13 @@
 //! the next one can fire while it is still being confirmed. Dropping the future of
 //! [`StepRunner::run`] cancels all tasks; the [`Guards`] keep the faults that are still active.
 
+use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::event::{NumberedStep, Outcome, StepObserver};
@@ -22,7 +23,7 @@ use super::target::{self, ResolvedNode};
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::Deployment;
-use crate::cluster::{Cluster, Node};
+use crate::cluster::{Cluster, Node, NodeState};
 use crate::ids::{BrokerId, HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
@@ -37,6 +38,8 @@ const CHANGE_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for observing a step's effect.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(60);
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
+/// How often a node that is still starting is reported.
+const STARTING_INTERVAL: Duration = Duration::from_secs(30);
 const REPORTS_MAX: usize = 64;
 /// A separate random stream for targets, so that they are independent of other uses of the plan's
 /// seed.
@@ -55,6 +58,8 @@ struct StepContext {
     poller: Poller,
     observer: Arc<dyn StepObserver>,
     observe_within: Duration,
+    /// It has a receiver for each node that is starting.
+    starts: watch::Sender<()>,
 }
 
 enum StepReport {
@@ -166,6 +171,7 @@ impl StepRunner {
                 poller,
                 observer,
                 observe_within: OBSERVE_TIMEOUT,
+                starts: watch::Sender::new(()),
             },
         }
     }
@@ -326,6 +332,7 @@ impl StepContext {
             poller,
             observer,
             observe_within: confirm_within,
+            starts,
         } = self.clone();
         let attempt = Attempt {
             injector,
@@ -336,6 +343,7 @@ impl StepContext {
             nodes,
             reports,
             requested: Arc::default(),
+            starts,
         };
         let confirmed = (call.perform)(attempt.clone()).await;
         // A step that failed its precondition has not been reported yet.
@@ -378,6 +386,7 @@ pub(crate) struct Attempt {
     nodes: Vec<ResolvedNode>,
     reports: mpsc::Sender<StepReport>,
     requested: Arc<OnceLock<()>>,
+    starts: watch::Sender<()>,
 }
 
 impl Attempt {
@@ -432,6 +441,49 @@ impl Attempt {
             }
         };
         self.inject(async { request.await.map_err(outcome) }).await
+    }
+
+    /// Starts a node by `start`, and waits for as long as its process runs and `serves` is not met,
+    /// up to the cluster's limit. The time to confirm the step begins only then.
+    pub(crate) async fn boot<L: Future<Output = PollResult<String>>>(
+        &self,
+        node: BrokerId,
+        start: impl Future<Output = Result<(), Outcome>>,
+        serves: impl Fn() -> L,
+    ) -> Result<(), Outcome> {
+        // The next step can fire as soon as `start` is acknowledged.
+        let _starting = self.starts.subscribe();
+        start.await?;
+        let Some(limit) = self.cluster().boot_time_max() else {
+            return Ok(());
+        };
+        let has_started = async |state| match state {
+            NodeState::Running => serves().await,
+            // The confirmation reports what has become of it.
+            _ => PollResult::Met(String::new()),
+        };
+        let started = self.poller.until(CONFIRM_INTERVAL, limit, || {
+            PollResult::after(self.cluster().state(node), &has_started)
+        });
+        tokio::select! {
+            started = started => started.map(drop).map_err(Outcome::NotObserved),
+            never = self.report_starting(node) => match never {},
+        }
+    }
+
+    async fn report_starting(&self, node: BrokerId) -> Infallible {
+        let clock = &self.injector.clock;
+        let began = clock.now();
+        loop {
+            tokio::time::sleep(STARTING_INTERVAL).await;
+            let now = clock.now();
+            self.observer.still_starting(node, now.since(began), now);
+        }
+    }
+
+    /// Waits until no step is in [`Self::boot`].
+    pub(crate) async fn await_starting_nodes(&self) {
+        self.starts.closed().await;
     }
 
     /// Polls until the change is visible from outside.

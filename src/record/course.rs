@@ -88,6 +88,11 @@ pub(crate) enum RunEvent {
         node: BrokerId,
         is_whole_disk: bool,
     },
+    /// A node that a step started this many seconds ago runs, and does not serve yet.
+    StillStarting {
+        node: BrokerId,
+        seconds: u64,
+    },
     /// The end of a watch.
     Watched(Watched),
 }

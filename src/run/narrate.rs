@@ -8,6 +8,7 @@ use crate::analyze::live::Recovered;
 use crate::clock::SECOND_US;
 use crate::digits::moment_ms;
 use crate::ids::StepNumber;
+use crate::record::course::RunEvent;
 use crate::record::detected::Detected;
 use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::files::millis;
@@ -47,6 +48,10 @@ impl Narrator {
     ) -> Option<(Tone, String)> {
         let time_us = timed.time_us;
         self.latest_us = self.latest_us.max(time_us);
+        if let Some(RunEvent::StillStarting { node, seconds }) = RunEvent::of(&timed.event) {
+            let line = format!("node {node} is still starting after {seconds} s");
+            return Some((Tone::Warning, at(time_us, &line)));
+        }
         match &timed.event {
             Event::StepRequested {
                 step,

@@ -1,6 +1,7 @@
 //! Records the progress of steps as events.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use procfs_core::{CpuPressure, FromRead};
@@ -139,6 +140,12 @@ impl StepObserver for StepRecorder {
             }
             .into_event(),
         );
+    }
+
+    fn still_starting(&self, node: BrokerId, elapsed: Duration, at: Moment) {
+        let seconds = elapsed.as_secs();
+        self.sink
+            .emit(at, RunEvent::StillStarting { node, seconds }.into_event());
     }
 
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {

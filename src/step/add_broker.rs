@@ -72,7 +72,8 @@ async fn perform(step: Attempt, node: BrokerId) -> Confirmed {
             .call_runtime(step.cluster().state(node))
             .await?,
     )?;
-    step.inject(step.injector.call_runtime(step.cluster().start(node)))
+    let start = step.inject(step.injector.call_runtime(step.cluster().start(node)));
+    step.boot(node, start, || step.poller.serves(node, NodeState::Running))
         .await?;
     // Metadata lists only brokers that are registered and not fenced.
     let joined = |_: &[BrokerId], view: &ClusterView| {

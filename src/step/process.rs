@@ -204,7 +204,9 @@ pub(super) async fn start_as<L: Future<Output = PollResult<String>>>(
         }
         step.cluster().start(node).await
     };
-    step.repair(start.boxed(), undo(node)).await?;
+    let serves = || step.poller.serves(node, NodeState::Running);
+    step.boot(node, step.repair(start.boxed(), undo(node)), serves)
+        .await?;
     let check = async |state| match step.poll_recovered(node, state).await {
         PollResult::Met(detail) => also(detail).await,
         other => other,

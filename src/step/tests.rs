@@ -208,6 +208,24 @@ async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fi
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_is_still_starting_is_awaited_within_a_bound() {
+    let restart = async |boot_seconds| {
+        let cluster = Arc::new(FakeCluster::start_slow(2, Duration::from_secs(boot_seconds)).await);
+        cluster.topic("orders", &[&[1, 2]]);
+        let operations = [
+            process::take_down(&node(2), Down::Kill),
+            process::start(&node(2)),
+            wait::operation(&Condition::IsrFull, Duration::from_secs(5)),
+        ];
+        run(&cluster, operations).await.summary.failed
+    };
+    let failed = restart(73).await;
+    assert!(failed.is_empty(), "{failed:?}");
+    let failed = restart(3_600).await;
+    assert!(matches!(failed[0].1, Outcome::NotObserved(_)), "{failed:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rolling_restart_goes_through_every_node() {
     let cluster = with_orders(3, &[&[1, 2, 3]]).await;
     let rolling = rolling::operation(

@@ -41,7 +41,7 @@ pub struct UpOptions {
     pub keep: bool,
     /// Whether brokers log each request, with client ID and API.
     pub request_log: bool,
-    /// Timeout for the cluster to become ready.
+    /// Timeout for the cluster to become ready, once its brokers have started.
     pub ready_within: Duration,
     /// Timeout for pulling an image.
     pub pull_within: Duration,
@@ -256,7 +256,7 @@ impl DockerCluster {
         )
         .await?;
         if let Some(credentials) = secrets.and_then(Secrets::scram_user) {
-            ready::create_user(self, credentials, &options.clock, options.ready_within).await?;
+            ready::create_user(self, credentials, &options.clock).await?;
         }
         self.ready(options).await?;
         self.verify_own_image(options).await?;

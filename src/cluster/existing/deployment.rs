@@ -189,6 +189,10 @@ impl Cluster for ExistingCluster {
         self.act(node, NodeAction::Start, Duration::ZERO)
     }
 
+    fn boot_time_max(&self) -> Option<Duration> {
+        None
+    }
+
     fn restart_time(&self) -> Duration {
         if self.shared.mapping.clients.pods.is_some() {
             RESTART_TIMEOUT
