@@ -208,12 +208,7 @@ impl Settings {
     pub(crate) fn unacknowledged(&self) -> impl Iterator<Item = &str> {
         let producers = self.plan.iter().flat_map(|plan| &plan.producers);
         producers
-            .filter(|group| {
-                group
-                    .config
-                    .get("acks")
-                    .is_some_and(|acks| acks.trim() == "0")
-            })
+            .filter(|group| group.writes_without_acks())
             .map(|group| group.name.as_str())
     }
 

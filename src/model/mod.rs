@@ -163,6 +163,11 @@ pub struct ProducerSpec {
 }
 
 impl ProducerSpec {
+    pub(crate) fn writes_without_acks(&self) -> bool {
+        let acks = self.config.get("acks");
+        acks.is_some_and(|acks| acks.trim() == "0")
+    }
+
     /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only
     /// on request.
     pub(crate) fn is_idempotent(&self) -> bool {

@@ -59,6 +59,9 @@ pub(crate) enum LoadEvent {
     },
     /// After the load, for all brokers at the same time.
     LinkProbed { node: BrokerId, link: LinkProbe },
+    /// After a benchmark's load with `acks=0`: how far the end offsets of its topics have grown.
+    /// `None` if they could not be read. The last of these events counts.
+    Stored { records: Option<u64> },
     /// A consumer begins to read topics that hold this many records.
     BacklogStarted { consumer: String, records: u64 },
     /// The consumer has caught up, with this many records and bytes of values read.

@@ -26,6 +26,7 @@ use tokio_util::sync::DropGuard;
 pub(super) use self::logs::LOGS;
 use self::logs::REUSED_CLUSTER_NOTE;
 use super::intake::{Intake, PendingResults, RunResults};
+use super::load_test::StorageCheck;
 use super::metrics::MetricsEndpoint;
 use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
@@ -405,13 +406,20 @@ impl Run<'_> {
                 return self.empty_results(Some(&**cluster));
             }
         };
+        let plan = &self.options.plan;
+        // Other runs have the audit to find what the brokers dropped.
+        let storage = if self.options.handover.is_some() {
+            let begun = Box::pin(StorageCheck::begin(plan, &**cluster, self.clock));
+            self.unless_stopped(begun).await.flatten()
+        } else {
+            None
+        };
         let load_start = self.clock.now()
             + if self.fleet.is_some() {
                 Fleet::LEAD
             } else {
                 LOAD_LEAD
             };
-        let plan = &self.options.plan;
         let phases = PhaseMachine::start(
             plan.phases,
             !plan.steps.is_empty() || plan.watch.is_some(),
@@ -432,6 +440,11 @@ impl Run<'_> {
             .await;
         drop(checking);
         if loaded.is_ok() {
+            if let Some(storage) = &storage {
+                self.screen.stage("reading the end offsets");
+                let finished = storage.finish(&events, intake.is_all_stored.clone());
+                self.unless_stopped(Box::pin(finished)).await;
+            }
             // The logs of a shared cluster also have the warnings of other runs.
             if !self.is_shared() {
                 self.unless_stopped(super::broker_warnings::record(

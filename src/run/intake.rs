@@ -26,6 +26,7 @@ use crate::record::error::RecordError;
 use crate::record::event::{Event, Phase, RunStarted, TimedEvent};
 use crate::record::files::RUN;
 use crate::record::folder::RunFolder;
+use crate::record::load_test::LoadEvent;
 use crate::report::exposition::{self, groups::GroupPage};
 use crate::report::junit::Suite;
 use crate::report::results::Results;
@@ -45,6 +46,8 @@ pub(super) struct Intake {
     pub(super) completed: CancellationToken,
     /// Set when the drain begins, to [`Analysis::load_on_links`].
     pub(super) load_on_links: watch::Receiver<Option<f64>>,
+    /// Set after each [`LoadEvent::Stored`]: whether it accounts for every record.
+    pub(super) is_all_stored: watch::Receiver<bool>,
     ended: CancellationToken,
     outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
@@ -119,6 +122,7 @@ impl Intake {
         let completed = supervisor.end();
         let ended = CancellationToken::new();
         let (load_sender, load_on_links) = watch::channel(None);
+        let (stored_sender, is_all_stored) = watch::channel(false);
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let reader = IntakeThread {
@@ -133,6 +137,7 @@ impl Intake {
             failure: None,
             completed: completed.clone(),
             load_on_links: load_sender,
+            is_all_stored: stored_sender,
         };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -152,6 +157,7 @@ impl Intake {
         Ok(Self {
             completed,
             load_on_links,
+            is_all_stored,
             ended,
             outcome,
         })
@@ -190,6 +196,7 @@ struct IntakeThread {
     failure: Option<RecordError>,
     completed: CancellationToken,
     load_on_links: watch::Sender<Option<f64>>,
+    is_all_stored: watch::Sender<bool>,
 }
 
 impl IntakeThread {
@@ -248,6 +255,11 @@ impl IntakeThread {
             self.completed.cancel();
             self.load_on_links
                 .send_replace(self.results.analysis().load_on_links());
+        }
+        if let Some(LoadEvent::Stored { .. }) = LoadEvent::of(&event.event) {
+            let storage = self.results.analysis().storage();
+            self.is_all_stored
+                .send_replace(storage.is_some_and(|storage| storage.problem().is_none()));
         }
         if let Some(recovered) = self.live.fold(event) {
             self.narrator.recovered(event.time_us, recovered);

@@ -87,6 +87,22 @@ async fn an_existing_topic_is_written_only_with_permission_and_read_without_a_co
         (drained["records"].as_u64(), drained["bytes"].as_u64()),
         (Some(2 * 2_001), Some(2 * 2_001 * 200))
     );
+
+    // The broker drops a record above its limit of 1 MiB, which acks=0 hides from the producer.
+    let without_acks = |size| {
+        let options = "--allow-writes --records 5 -X acks=0 -X max.request.size=5000000 --size";
+        let arguments = [&on[..], &Vec::from_iter(options.split(' ')), &[size]].concat();
+        let (output, _) = output(&arguments);
+        let result: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let (_, end) = client.fetch_watermarks("orders", 0, wait).unwrap();
+        (
+            output.status.code(),
+            result["runs"][0]["acknowledged"].as_u64(),
+            end,
+        )
+    };
+    assert_eq!(without_acks("1100000"), (Some(1), Some(0), 2_001));
+    assert_eq!(without_acks("200"), (Some(0), Some(5), 2_006));
     let topics = Vec::from_iter(
         client
             .fetch_metadata(None, wait)

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::findings::{Findings, StepFinding, Verdict};
-use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
+use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest, Storage};
 use super::load_test::window::Measurement;
 use super::verdict::{Class, DRAIN_CUT_SHORT, RECORDS_FAILED};
 use crate::digits::{grouped, listed};
@@ -262,12 +262,24 @@ impl BenchRun {
             .load_test
             .as_ref()
             .and_then(LoadTest::describe_lost_brokers);
+        let storage = findings.load_test.as_ref().and_then(|test| test.storage);
+        let unstored = storage.and_then(Storage::problem);
+        if unstored.is_some() {
+            // The rates so far count every record that was sent.
+            self.load_test = None;
+        }
+        let lost = lost.or(unstored);
         self.problem = lost
             .clone()
             .or(problem)
             .map(|problem| findings.with_errors(problem));
         self.errors = findings.errors();
-        self.acknowledged = Some(findings.totals.ok);
+        self.acknowledged = Some(
+            findings
+                .totals
+                .ok
+                .saturating_sub(storage.map_or(0, Storage::missing)),
+        );
         self.is_problem_of_cluster = lost.is_some()
             || reasons().any(|(code, _)| {
                 matches!(
@@ -280,6 +292,7 @@ impl BenchRun {
         if let Some(test) = &findings.load_test {
             let own = self.load_test.get_or_insert_with(|| test.clone());
             own.curves = test.curves.clone();
+            own.storage = test.storage;
             own.lost_brokers = test.lost_brokers.clone();
             self.catch_up = CatchUp::of(&findings.steps, test);
         }
@@ -314,6 +327,12 @@ impl BenchRun {
             .as_deref()
             .or_else(errors)
             .unwrap_or("too little was written and read for a result")
+    }
+
+    /// Whether the brokers dropped records that were sent with `acks=0`.
+    pub(crate) fn has_unstored_records(&self) -> bool {
+        let storage = self.load_test.as_ref().and_then(|test| test.storage);
+        storage.is_some_and(|storage| storage.missing() > 0)
     }
 
     pub(crate) fn is_sustained(&self) -> Option<bool> {

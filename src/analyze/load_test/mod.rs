@@ -24,7 +24,7 @@ use std::ops::Range;
 
 use self::backlogs::Backlogs;
 use self::lost_brokers::LostBrokers;
-use self::model::Backlog;
+use self::model::{Backlog, Storage};
 use self::observed::{Observed, second_of};
 use crate::analyze::Analysis;
 use crate::analyze::histograms::Histograms;
@@ -62,6 +62,9 @@ pub(super) struct LoadTestFold {
     last_arrival_us: Option<i64>,
     backlogs: Backlogs,
     lost_brokers: LostBrokers,
+    /// The records of all producers that count as acknowledged, measured or not.
+    sent: u64,
+    storage: Option<Storage>,
 }
 
 /// One second under load, over all groups and workers.
@@ -129,6 +132,15 @@ impl LoadTestFold {
                 self.has_chosen_window = true;
             }
             _ if !self.is_load_test => {}
+            (Event::Second(of_group), _) if self.producers.contains(&of_group.group) => {
+                self.sent += of_group.counts.ok;
+            }
+            (_, Some(LoadEvent::Stored { records })) => {
+                self.storage = Some(Storage {
+                    sent: self.sent,
+                    stored: *records,
+                });
+            }
             (_, Some(LoadEvent::Configured(configuration))) => {
                 self.configuration.clone_from(configuration);
             }
@@ -256,6 +268,11 @@ impl LoadTestFold {
 }
 
 impl Analysis {
+    /// `None` unless a benchmark has compared the end offsets with what it sent.
+    pub(crate) fn storage(&self) -> Option<Storage> {
+        self.load_test.storage
+    }
+
     /// Whether a run without steps can end: its backlogs are drained, and the groups with `records`
     /// have all their outcomes.
     pub(crate) fn has_completed_its_work(&self) -> bool {

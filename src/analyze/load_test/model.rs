@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::lost_brokers::LostBroker;
 use crate::analyze::explanation::model::Advice;
 use crate::analyze::findings::Quantiles;
+use crate::digits::{counted, grouped};
 use crate::ids::BrokerId;
 use crate::record::load_test::Configuration;
 
@@ -38,6 +39,9 @@ pub(crate) struct LoadTest {
     pub(crate) shortfall: Option<String>,
     /// The records that failed or are indeterminate.
     pub(crate) unacknowledged: u64,
+    /// Only in a benchmark with `acks=0`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) storage: Option<Storage>,
     /// The failures until the end of the measured time, or else its retried errors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) errors: Option<String>,
@@ -61,6 +65,41 @@ pub(crate) struct LoadTest {
     /// The values in force, with the defaults, by `GROUP.PROPERTY`.
     pub(crate) settings: BTreeMap<String, String>,
     pub(crate) curves: Curves,
+}
+
+/// What the end offsets show of a whole run's records. With `acks=0`, a producer counts a record as
+/// acknowledged once it is written to a socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Storage {
+    pub(crate) sent: u64,
+    /// The growth of the end offsets, which includes the records of other writers. `None` if they
+    /// could not be read.
+    pub(crate) stored: Option<u64>,
+}
+
+impl Storage {
+    /// The records that are proven not to be stored.
+    pub(crate) fn missing(self) -> u64 {
+        self.stored
+            .map_or(0, |stored| self.sent.saturating_sub(stored))
+    }
+
+    /// `None` if the end offsets account for every record.
+    pub(crate) fn problem(self) -> Option<String> {
+        let sent = counted(self.sent as usize, "record");
+        match self.stored {
+            None => Some(format!(
+                "the end offsets could not be read, so it is unknown whether the brokers stored \
+                 the {sent} sent with acks=0"
+            )),
+            Some(stored) if stored < self.sent => Some(format!(
+                "the brokers stored only {} of {sent} sent with acks=0; to see their errors, use \
+                 -X acks=1",
+                grouped(stored)
+            )),
+            Some(_) => None,
+        }
+    }
 }
 
 /// Follows a value in `settings` that the plan does not set.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::limit::Evidence;
-use super::model::{Allowed, Curves, DEFAULT_MARK, LoadTest, Overload, TimePoint};
+use super::model::{Allowed, Curves, DEFAULT_MARK, LoadTest, Overload, Storage, TimePoint};
 use super::{LoadTestFold, Second};
 use crate::analyze::Analysis;
 use crate::analyze::load::quantiles;
@@ -54,7 +54,9 @@ impl Analysis {
             .map(|end_us| (until_us.min(end_us) - from_us) as f64 / 1e6);
         let per_second = |records: f64, seconds: f64| (seconds > 0.0).then(|| records / seconds);
         let seconds = Vec::from_iter(fold.measured());
-        let written = written_in(&seconds);
+        // The end offsets do not show when a record was dropped, so all count against this time.
+        let missing = fold.storage.map_or(0, Storage::missing);
+        let written = (written_in(&seconds) - missing as f64).max(0.0);
         let read = fold.least_read_in(&seconds);
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
         let queue_growth = fold.queue_growth(|_| true);
@@ -94,6 +96,7 @@ impl Analysis {
             shortfall: if is_judged { shortfall } else { None },
             from_second: from_us / SECOND_US,
             unacknowledged,
+            storage: fold.storage,
             errors: failures
                 .or_else(|| self.failures_in_warm_up(from_us))
                 .or_else(|| self.signals.most_frequent_error(&(from_us..until_us))),
@@ -113,7 +116,7 @@ impl Analysis {
             lost_brokers: fold.lost_brokers.findings(),
             limit: None,
             settings: settings(plan),
-            curves: fold.curves(!plan.producers.is_empty()),
+            curves: fold.curves(!plan.producers.is_empty() && missing == 0),
         };
         // A group without any acknowledgement, such as one with a missing topic, shows nothing
         // about the capacity.
@@ -350,7 +353,7 @@ impl LoadTestFold {
             .reduce(f64::max)
     }
 
-    fn curves(&self, has_producers: bool) -> Curves {
+    fn curves(&self, knows_writes: bool) -> Curves {
         let seconds = Vec::from_iter(&self.seconds);
         let point = |chunk: &[(&i64, &Second)]| {
             let mean = |of: &dyn Fn(&Second) -> f64| {
@@ -365,7 +368,7 @@ impl LoadTestFold {
             };
             TimePoint {
                 second: *chunk[0].0,
-                written_per_second: has_producers.then(|| mean(&|second| second.ok as f64)),
+                written_per_second: knows_writes.then(|| mean(&|second| second.ok as f64)),
                 read_per_second: (0..self.followers.len())
                     .map(|at| mean(&|second| self.read_in(second, at)))
                     .reduce(f64::min),

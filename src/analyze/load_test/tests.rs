@@ -315,3 +315,37 @@ fn failures_in_the_warm_up_are_errors_but_no_shortfall() {
     );
     assert_eq!(test.is_sustained, Some(true));
 }
+
+#[test]
+fn records_that_the_end_offsets_do_not_show_were_not_written() {
+    let plan = "name = 'p'\nphases = { warmup = '2s', steady = '10s', recovery = '0s' }\ntopic = \
+                [{ name = 't', partitions = 1, replication = 1 }]\nproducers = [{ name = 'g', \
+                topics = ['t'], rate = '100/s', config.acks = 0 }]";
+    // 1,200 records are sent, 1,000 of them in the measured time.
+    for (records, written, is_failure, has_problem) in [
+        (Some(0), 0, true, true),
+        (Some(1_199), 999, true, true),
+        (Some(1_200), 1_000, false, false),
+        (Some(5_000), 1_000, false, false),
+        (None, 1_000, false, true),
+    ] {
+        let sample = Sample::new(&[("g", 1)])
+            .started(|run| run.plan_text = plan.to_owned())
+            .at(-2_000, LoadEvent::Started.into_event())
+            .load("g", -2, 10)
+            .at(11_000, LoadEvent::Stored { records }.into_event())
+            .end(12_000);
+        let mut run = crate::analyze::bench::BenchRun::default();
+        run.complete(&Analysis::of_sample(&sample).finish());
+        let is_named = run
+            .problem
+            .as_ref()
+            .is_some_and(|why| why.contains("acks=0"));
+        assert_eq!(
+            (run.has_unstored_records(), is_named),
+            (is_failure, has_problem),
+            "{records:?}"
+        );
+        assert_eq!(run.load_test.unwrap().written, Some(written));
+    }
+}

@@ -15,7 +15,7 @@ use super::existing::ExistingArgs;
 use super::kubernetes::WorkerArgs;
 use super::relative_paths::path_from;
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::bench::{Bench, Goal, Purpose, Results, Variation};
+use crate::analyze::bench::{Bench, BenchRun, Goal, Purpose, Results, Variation};
 use crate::analyze::load_test::window::Measurement;
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
@@ -372,6 +372,7 @@ pub(super) fn exit_of(bench: &Bench, results: &Results<'_>) -> Exit {
         .is_none_or(|catch_up| catch_up.duration_ms.is_some());
     match bench.goal {
         _ if bench.runs.iter().any(|run| run.is_interrupted) => Exit::Interrupted,
+        _ if bench.runs.iter().any(BenchRun::has_unstored_records) => Exit::Failed,
         _ if first.is_sustained() == Some(false) || is_undrained => Exit::Failed,
         _ if first.problem.is_some() || results.unusable.is_some() || results.next.is_some() => {
             Exit::Unknown

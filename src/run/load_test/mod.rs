@@ -5,6 +5,7 @@ mod exporters;
 mod link;
 mod machine;
 mod prometheus;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use futures_util::future::join_all;
 
 pub(super) use self::machine::watch_machine;
 pub(crate) use self::prometheus::MetricsEndpoints;
+pub(super) use self::storage::StorageCheck;
 use crate::clock::{Clock, micros};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{self, load_listeners};
