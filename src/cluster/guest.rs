@@ -16,7 +16,8 @@ use std::time::Duration;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
 use bollard::models::{
-    ContainerCreateBody, ContainerStateStatusEnum, HostConfig, HostConfigLogConfig,
+    ContainerCreateBody, ContainerInspectResponse, ContainerStateStatusEnum, HostConfig,
+    HostConfigLogConfig,
 };
 use bollard::query_parameters::{
     AttachContainerOptionsBuilder, KillContainerOptionsBuilder, WaitContainerOptionsBuilder,
@@ -360,6 +361,27 @@ pub(crate) struct RunningContainer {
     pub(crate) subnet: Option<AppSubnet>,
 }
 
+impl RunningContainer {
+    fn of(container: ContainerInspectResponse) -> Option<Self> {
+        let state = container
+            .state
+            .filter(|state| state.running == Some(true))?;
+        let id = container.id?;
+        let pid = state.pid.and_then(|pid| i32::try_from(pid).ok());
+        let networks = container.network_settings?.networks.unwrap_or_default();
+        let subnet = networks.values().find_map(|network| {
+            let address = network.ip_address.as_ref()?;
+            let cidr = format!("{address}/{}", network.ip_prefix_len?);
+            AppSubnet::parse(&cidr, network.gateway.as_deref())
+        });
+        Some(Self {
+            pid: pid.filter(|pid| processes::is_in_container(*pid, &id)),
+            id,
+            subnet,
+        })
+    }
+}
+
 impl GuestEnd {
     /// Waits for the guest to exit. Returns its exit code, if known.
     pub(crate) async fn exit_code(&mut self) -> Option<i64> {
@@ -395,31 +417,18 @@ impl GuestRemover {
         self.signal(own.as_deref().unwrap_or("SIGTERM")).await
     }
 
-    /// Waits until it has started. `None` if it has ended, or the engine does not respond.
-    pub(crate) async fn running(&self) -> Option<RunningContainer> {
-        let container = loop {
-            let container = self.host.daemon.inspect(&self.name).await.ok()?;
-            if container.state.as_ref()?.status != Some(ContainerStateStatusEnum::CREATED) {
-                break container;
+    /// Waits until it has started. `None` if it has ended.
+    pub(crate) async fn running(&self) -> Result<Option<RunningContainer>, ClusterError> {
+        loop {
+            let Some(container) = if_exists(self.host.daemon.inspect(&self.name).await)? else {
+                return Ok(None);
+            };
+            let status = container.state.as_ref().and_then(|state| state.status);
+            if status != Some(ContainerStateStatusEnum::CREATED) {
+                return Ok(RunningContainer::of(container));
             }
             tokio::time::sleep(START_POLL_INTERVAL).await;
-        };
-        let state = container
-            .state
-            .filter(|state| state.running == Some(true))?;
-        let id = container.id?;
-        let pid = state.pid.and_then(|pid| i32::try_from(pid).ok());
-        let networks = container.network_settings?.networks.unwrap_or_default();
-        let subnet = networks.values().find_map(|network| {
-            let address = network.ip_address.as_ref()?;
-            let cidr = format!("{address}/{}", network.ip_prefix_len?);
-            AppSubnet::parse(&cidr, network.gateway.as_deref())
-        });
-        Some(RunningContainer {
-            pid: pid.filter(|pid| processes::is_in_container(*pid, &id)),
-            id,
-            subnet,
-        })
+        }
     }
 
     /// Freezes or thaws all its processes.

@@ -149,7 +149,7 @@ impl ProcessHandle {
     pub(in crate::engine) async fn pid(&mut self) -> Option<i32> {
         match self {
             Self::Command(command) => Some(command.pid),
-            Self::Container { end, .. } => end.remover().running().await?.pid,
+            Self::Container { end, .. } => end.remover().running().await.ok()??.pid,
         }
     }
 

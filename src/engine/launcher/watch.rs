@@ -26,6 +26,8 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// `docker run` may first pull the image.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(300);
 
+const INSPECT_ATTEMPTS: u32 = 5;
+
 /// A pass is followed by a pause that is this many times as long, so that a machine with many
 /// sockets gives the watch at most a twentieth of a core.
 const PAUSE_FACTOR: u32 = 20;
@@ -81,13 +83,13 @@ impl Watch {
             let remover = timeout(CREATE_TIMEOUT, until_created(&container))
                 .await
                 .ok()?;
-            let container = remover.running().await?;
+            let container = running(&remover, &owner).await?;
             let is_visible = |pid: &i32| {
                 container.subnet.is_some() || sockets::can_recognise(*pid, &container.id)
             };
             let Some(pid) = container.pid.filter(is_visible) else {
                 // A container that has just exited has no process either.
-                if remover.running().await.is_some() {
+                if running(&remover, &owner).await.is_some() {
                     owner.warn(
                         "was not watched for connections to other brokers, because chaos cannot \
                          see the processes of its container",
@@ -125,6 +127,24 @@ impl Watch {
             }
         });
     }
+}
+
+/// A busy engine can leave a request unanswered.
+async fn running(remover: &GuestRemover, program: &Confined) -> Option<RunningContainer> {
+    let mut response = remover.running().await;
+    for _ in 1..INSPECT_ATTEMPTS {
+        if response.is_ok() {
+            break;
+        }
+        sleep(INTERVAL).await;
+        response = remover.running().await;
+    }
+    response.unwrap_or_else(|error| {
+        program.warn(&format!(
+            "was not watched for connections to other brokers: {error}"
+        ));
+        None
+    })
 }
 
 async fn until_created(container: &Container) -> GuestRemover {
