@@ -120,26 +120,28 @@ impl Launcher {
             commands,
             containers,
         } = std::mem::take(&mut *self.started.lock());
-        let end_command = async |(program, socket): (Arc<Confined>, Weak<UnixStream>)| {
-            if let Some(socket) = socket.upgrade() {
-                command::kill(&socket);
-            }
-            let ended = async {
-                while socket.strong_count() > 0 {
-                    sleep(POLL_INTERVAL).await;
-                }
-            };
-            if timeout(KILL_TIMEOUT, ended).await.is_err() {
-                program.warn("has a process that SIGKILL has not ended");
-            }
-        };
-        let end_container = async |(program, container): (Arc<Confined>, Container)| {
-            if let Err(error) = container.remove().await {
-                program.warn(&format!("may still be running: {error}"));
-            }
-        };
         // In this order, no command creates a container afterwards.
         join_all(commands.into_iter().map(end_command)).await;
         join_all(containers.into_iter().map(end_container)).await;
+    }
+}
+
+async fn end_command((program, socket): (Arc<Confined>, Weak<UnixStream>)) {
+    if let Some(socket) = socket.upgrade() {
+        command::kill(&socket);
+    }
+    let ended = async {
+        while socket.strong_count() > 0 {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    if timeout(KILL_TIMEOUT, ended).await.is_err() {
+        program.warn("has a process that SIGKILL has not ended");
+    }
+}
+
+async fn end_container((program, container): (Arc<Confined>, Container)) {
+    if let Err(error) = container.remove().await {
+        program.warn(&format!("may still be running: {error}"));
     }
 }
