@@ -214,7 +214,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 	examples/build
 	rm -rf $(TARGET)/scorecard
 # Exit code 1 is a result: a client has failed.
-	$(CHAOS) suite --apps examples/apps.toml --faults cluster --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
+	$(CHAOS) suite --apps examples/apps.toml --faults cluster,addresses --strict --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
 	{ cat examples/scorecard-introduction.md; sed 1d $(TARGET)/scorecard/scorecard.md; } >results/clients/README.md
 	cp $(TARGET)/scorecard/scorecard.json results/clients/
 

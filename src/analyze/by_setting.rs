@@ -9,9 +9,9 @@ use super::Analysis;
 use super::compare::refresh::RefreshGroup;
 use super::count::Count;
 use super::findings::{Findings, GroupFinding, StepFinding};
-use super::problems::{Key, Kind, harmed_records};
+use super::problems::Kind;
 use super::settings::{MAX_AGE, setting_name};
-use crate::model::{Audited, Fate, MetricId, ProducerSpec};
+use crate::model::{MetricId, ProducerSpec, Since, Statistic};
 use crate::plan::vary::{UNSET, differences};
 use crate::record::files::millis;
 
@@ -123,14 +123,10 @@ impl BySetting {
 impl GroupRow {
     fn of(group: &GroupFinding, findings: &Findings) -> Self {
         let name = &group.name;
-        let count = |kind, metric| {
-            let is_exact = !findings
-                .uncounted
-                .contains(&Key::Records(metric, name.clone()));
-            harmed_records(&findings.problems, name, kind).unwrap_or(Count {
-                at_least: 0,
-                is_exact,
-            })
+        let count = |kind: Kind| {
+            findings
+                .account(name)
+                .map_or(Count::UNKNOWN, |account| account.count(kind.metric()))
         };
         Self {
             group: name.clone(),
@@ -143,10 +139,14 @@ impl GroupRow {
                 .latency
                 .baseline
                 .response
-                .map(|latency| latency.p99_us),
-            lost: count(Kind::Lost, MetricId::Audited(Audited::Lost)),
-            failed: count(Kind::Failed, MetricId::Records(Fate::Failed)),
-            duplicated: count(Kind::Duplicated, MetricId::Audited(Audited::Duplicated)),
+                .map(|latency| latency.p99_us)
+                .filter(|p99_us| {
+                    let metric = MetricId::Latency(Since::Due, Statistic::P99);
+                    findings.lateness.distortion_us(metric, *p99_us).is_none()
+                }),
+            lost: count(Kind::Lost),
+            failed: count(Kind::Failed),
+            duplicated: count(Kind::Duplicated),
         }
     }
 }

@@ -10,7 +10,6 @@ use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
 use super::verdict::Class;
 use crate::digits::grouped;
 use crate::ordering::CollectTree;
-use crate::record::apps::APP_ENGINE;
 
 /// The search goes down to this fraction of its first load.
 const LOWEST_DIVISOR: u64 = 16;
@@ -65,20 +64,24 @@ pub(crate) struct SearchRun {
 
 impl SearchRun {
     pub(crate) fn of(run: String, load: u64, findings: &Findings) -> Self {
-        let own = findings
-            .groups
-            .iter()
-            .filter(|group| group.engine != APP_ENGINE);
-        let unsent: u64 = own
-            .map(|group| group.totals.due.saturating_sub(group.totals.sent))
-            .sum();
+        let unsent: u64 = findings.accounts.iter().map(|account| account.unsent).sum();
         let limit = findings
             .reason_codes
             .iter()
             .position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
         let overload = findings.overload.as_ref();
         let reason = |at: usize| findings.reasons.get(at).cloned();
+        let is_damaged = findings.reason_codes.first().is_some_and(|code| {
+            matches!(
+                code.class,
+                Class::Aborted | Class::Interrupted | Class::Hang | Class::Damage
+            )
+        });
         let (outcome, reason) = match findings.verdict {
+            // The cluster did not get this load on time.
+            _ if findings.lateness.is_late() && !is_damaged => {
+                (Outcome::GeneratorLimit, findings.lateness.describe())
+            }
             // The plan may have no expectation about unsent records, but the cluster did not
             // sustain this load.
             Verdict::Pass if unsent > 0 => (

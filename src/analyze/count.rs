@@ -10,7 +10,7 @@ use crate::digits::{counted, grouped};
 
 /// An exact count or a lower bound. An unknown count is the lower bound 0, so a sum with an unknown
 /// part is never exact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Count {
     pub(crate) at_least: u64,
     pub(crate) is_exact: bool,

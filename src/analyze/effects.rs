@@ -5,13 +5,15 @@ use serde::Serialize;
 use super::apps::model::{App, apps_of_flow};
 use super::findings::Verdict;
 use super::incident::model::Incident;
+use super::settings::Settings;
 use crate::digits::{counted, grouped, seconds};
-use crate::ids::TopicName;
+use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
+use crate::plan::command::{Origin, origin};
 use crate::record::course::RunEvent;
 use crate::record::effects::{
     CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome,
-    FlowResult,
+    FlowResult, LossEvent, LossEventKind, SkippedRecords, UncheckedInputs,
 };
 use crate::record::event::Event;
 use crate::record::files::millis;
@@ -42,6 +44,8 @@ const FILTER_HINT: &str = "had no output, even without a fault; if the applicati
 pub(super) struct FlowResults {
     flows: Vec<FlowResult>,
     commands: Vec<CommandResult>,
+    unchecked: Vec<UncheckedInputs>,
+    skipped: Vec<SkippedRecords>,
 }
 
 /// An entry of `flows` in `run.json`.
@@ -54,6 +58,15 @@ pub(crate) struct Flow {
     pub(crate) guarantee: &'static str,
     #[serde(skip)]
     pub(crate) is_exactly_once: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_inferred: bool,
+    /// Of an inferred flow: the inputs without an output that no exit or error explains. They are
+    /// among the `unconfirmed` ones.
+    #[serde(skip)]
+    pub(crate) unexplained: u64,
+    /// An inferred flow has not reached all inputs, which changes no verdict.
+    #[serde(skip)]
+    pub(crate) is_incomplete: bool,
     pub(crate) verdict: Verdict,
     pub(crate) apps: Vec<String>,
     #[serde(flatten)]
@@ -106,15 +119,43 @@ impl FlowResults {
             Some(RunEvent::Command(command)) => {
                 replace(&mut self.commands, command, |command| &command.name);
             }
+            Some(RunEvent::UncheckedInputs(inputs)) => self.unchecked.push(inputs.clone()),
+            Some(RunEvent::SkippedRecords(skipped)) => self.skipped.push(skipped.clone()),
             _ => {}
         }
     }
 
-    pub(super) fn flows(&self, incidents: &[Incident], apps: &[App]) -> Vec<Flow> {
+    pub(super) fn flows(
+        &self,
+        incidents: &[Incident],
+        apps: &[App],
+        settings: &Settings,
+    ) -> Vec<Flow> {
         self.flows
             .iter()
-            .map(|result| flow(result.clone(), incidents, apps))
+            .map(|result| flow(result.clone(), incidents, apps, settings))
             .collect()
+    }
+
+    pub(super) fn unchecked_inputs<'a>(
+        &'a self,
+        app: &'a str,
+    ) -> impl Iterator<Item = &'a UncheckedInputs> {
+        self.unchecked
+            .iter()
+            .filter(move |inputs| inputs.app == app)
+    }
+
+    /// Of the range that ends at `to`.
+    pub(super) fn skipped_records(
+        &self,
+        app: &str,
+        partition: &TopicPartition,
+        to: i64,
+    ) -> Option<&SkippedRecords> {
+        self.skipped.iter().find(|skipped| {
+            skipped.app == app && skipped.partition == *partition && skipped.to == to
+        })
     }
 
     pub(super) fn flow_results(&self) -> &[FlowResult] {
@@ -154,6 +195,19 @@ fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -
             .is_none_or(|group| apps.contains(group))
     };
     closest(finding, apps, of_steps().filter(is_own)).or_else(|| closest(finding, apps, of_steps()))
+}
+
+/// The last incident of the cluster or of the flow's applications that had begun at this time,
+/// unless it was over.
+fn incident_at(at_ms: i64, apps: &[String], incidents: &[Incident]) -> Option<u32> {
+    let last = incidents.iter().rfind(|incident| {
+        let is_own = incident
+            .named_group
+            .as_ref()
+            .is_none_or(|group| apps.contains(group));
+        !incident.steps.is_empty() && !incident.is_partial && is_own && incident.start_ms <= at_ms
+    })?;
+    (last.end_ms.is_none() || at_ms <= recovered_ms(last) + AFTERMATH_MS).then_some(last.incident)
 }
 
 /// The later of the incident's repair and the end of its outage.
@@ -286,6 +340,16 @@ fn attribute(
         .skip(1)
         .any(|earlier| incident_of(earlier, names, incidents).is_none());
     let attributed = |records: FlowFinding| {
+        if let Some(LossEvent { event, at_ms }) = records.lost_at {
+            let is_at_final_stop = event == LossEventKind::Exit
+                && own().any(|app| app.final_stop_ms.is_some_and(|stop_ms| stop_ms <= at_ms));
+            let incident = incident_at(at_ms, names, incidents).filter(|_| !is_at_final_stop);
+            return AttributedFinding {
+                records,
+                incident,
+                is_at_final_stop,
+            };
+        }
         let is_at_final_stop =
             !has_ordinary_losses && own().any(|app| is_at_final_stop(&records, app, incidents));
         let incident = if is_at_final_stop
@@ -358,7 +422,81 @@ fn unreached_faults(unread_from_ms: Option<i64>, incidents: &[Incident]) -> Opti
     ))
 }
 
-fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
+/// An application that began to read during the faults has not met them with those inputs.
+fn late_start(before_start_until_ms: Option<i64>, incidents: &[Incident]) -> Option<String> {
+    let first = incidents
+        .iter()
+        .find(|incident| !incident.steps.is_empty())?;
+    let until_ms = before_start_until_ms.filter(|until_ms| *until_ms >= first.start_ms)?;
+    Some(format!(
+        "its application began after the inputs up to {} s, when the faults had begun; raise `start-within`",
+        seconds(until_ms * 1_000)
+    ))
+}
+
+/// What declares a flow, on the command line or in a plan. Without `to`, a command prints the
+/// outputs.
+pub(super) fn flow_option(settings: &Settings, from: &TopicName, to: Option<&TopicName>) -> String {
+    let plan = settings.plan.as_deref();
+    let prefix = plan.map(crate::plan::Scenario::prefix).unwrap_or_default();
+    let plain = |topic: &TopicName| {
+        topic
+            .as_str()
+            .strip_prefix(&prefix)
+            .unwrap_or(topic.as_str())
+            .to_owned()
+    };
+    let from = plain(from);
+    match to {
+        _ if plan.is_none_or(|plan| origin(plan) == Origin::File) => {
+            format!("a [[flow]] from {from}")
+        }
+        Some(to) => format!("--flow {from}:{}", plain(to)),
+        None => format!("--flow {from} --sink COMMAND"),
+    }
+}
+
+/// Some services drop stale or superseded inputs when they are behind. So an inferred flow counts
+/// as missing only what an error, an exit or the `truncated` outputs explain, and returns the
+/// number of the others.
+fn keep_explained_losses(
+    counts: &mut FlowCounts,
+    findings: &mut Vec<FlowFinding>,
+    truncated: u64,
+) -> u64 {
+    let missing = |event: Option<LossEventKind>| -> u64 {
+        let with_event = findings.iter().filter(|finding| {
+            finding.kind == FindingKind::Missing && finding.lost_at.map(|lost| lost.event) == event
+        });
+        with_event.map(|finding| finding.count).sum()
+    };
+    let mut unexplained = missing(None);
+    if unexplained <= truncated {
+        return 0;
+    }
+    // A service that often drops inputs can also have dropped the last ones before an exit.
+    let at_exits = missing(Some(LossEventKind::Exit));
+    let do_exits_explain = at_exits > unexplained;
+    if !do_exits_explain {
+        unexplained += at_exits;
+    }
+    findings.retain(|finding| match finding.lost_at {
+        Some(lost) => do_exits_explain || lost.event != LossEventKind::Exit,
+        None => finding.kind != FindingKind::Missing,
+    });
+    if unexplained > 0 {
+        counts.missing = counts
+            .missing
+            .map(|missing| missing - unexplained)
+            .filter(|missing| *missing > 0);
+        counts.unconfirmed = counts
+            .unconfirmed
+            .map(|unconfirmed| unconfirmed + unexplained);
+    }
+    unexplained
+}
+
+fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: &Settings) -> Flow {
     let apps = apps_of_flow(&result, all_apps.iter());
     let FlowResult {
         name,
@@ -368,16 +506,18 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         is_exactly_once,
         keeps_order,
         may_be_filter,
+        is_inferred,
         outcome,
         took_ms,
         ..
     } = result;
     let FlowOutcome {
-        counts,
+        mut counts,
         latency,
-        findings,
+        mut findings,
         unknown,
         unread_from_ms,
+        before_start_until_ms,
     } = outcome;
     let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));
     let own = || all_apps.iter().filter(|app| apps.contains(&app.name));
@@ -388,6 +528,32 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         .map(|(app, how)| format!("; `{}` {how}", app.name));
     if halted.is_none() {
         unknown.extend(unreached_faults(unread_from_ms, incidents));
+    }
+    unknown.extend(late_start(before_start_until_ms, incidents));
+    let is_incomplete = is_inferred && !std::mem::take(&mut unknown).is_empty();
+    let unexplained = if is_inferred {
+        let truncated = own().filter_map(|app| app.audit.lost).sum();
+        keep_explained_losses(&mut counts, &mut findings, truncated)
+    } else {
+        0
+    };
+    // The audit and the check of skipped records judge what they have found.
+    let lost_otherwise = own()
+        .map(|app| {
+            app.audit
+                .lost
+                .unwrap_or(0)
+                .max(app.skipped_on_wire().at_least)
+        })
+        .max();
+    if let Some(from) = &from
+        && unexplained > lost_otherwise.unwrap_or(0)
+    {
+        unknown.push(format!(
+            "{} had no output, which can be a filter or a loss; if each must have one, add {}",
+            counted(unexplained as usize, "input"),
+            flow_option(settings, from, to.as_ref())
+        ));
     }
     let is_lag =
         halted.is_none() && own().all(|app| app.exits.is_empty() || !app.running.is_empty());
@@ -449,7 +615,8 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         "at-least-once"
     };
     let summary = format!(
-        "{name} ({guarantee}): {}{}{}",
+        "{name} ({guarantee}{}): {}{}{}",
+        if is_inferred { ", inferred" } else { "" },
         verdict.word(),
         counts_text(&counts, is_lag, from.is_some()),
         unchecked.unwrap_or_default()
@@ -461,6 +628,9 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
         dead_letter,
         guarantee,
         is_exactly_once,
+        is_inferred,
+        unexplained,
+        is_incomplete,
         verdict,
         apps,
         counts,
@@ -518,7 +688,7 @@ fn counts_text(counts: &FlowCounts, is_lag: bool, is_from_topic: bool) -> String
         (counts.unconfirmed, "unconfirmed"),
         (
             counts.before_start,
-            "from before the application's first offset",
+            "not checked, from before the application's first offset",
         ),
         (counts.repeated_inputs, "repeated in the input"),
         (counts.poison, "poison"),
@@ -603,6 +773,7 @@ mod tests {
             first_ms: Some(first_ms),
             last_ms: Some(last_ms),
             repeated_ms,
+            lost_at: None,
             examples: Vec::new(),
         }
     }
@@ -661,11 +832,17 @@ mod tests {
             unread: Some(unread),
             ..FlowCounts::default()
         };
-        flow(result_of(std::slice::from_ref(&app), counts), &[], &[app])
+        flow(
+            result_of(std::slice::from_ref(&app), counts),
+            &[],
+            &[app],
+            &Settings::default(),
+        )
     }
 
     fn result_of(apps: &[App], counts: FlowCounts) -> FlowResult {
         FlowResult {
+            is_inferred: false,
             name: "f".to_owned(),
             from: None,
             to: None,
@@ -699,7 +876,11 @@ mod tests {
                 to: to.map(TopicName::from),
                 ..result_of(&apps, FlowCounts::default())
             };
-            assert_eq!(flow(result, &[], &apps).apps, expected, "{to:?}");
+            assert_eq!(
+                flow(result, &[], &apps, &Settings::default()).apps,
+                expected,
+                "{to:?}"
+            );
         }
     }
 

@@ -87,6 +87,11 @@ impl Errors {
         self.all.iter().cloned().chain(on_wire).collect()
     }
 
+    /// Forgets the errors of a client's records.
+    pub(in crate::analyze) fn remove(&mut self, client: &str) {
+        self.all.retain(|error| error.client != client);
+    }
+
     /// The earliest error first. `None` without failures.
     pub(in crate::analyze) fn sentence(&self, apps: &[App]) -> Option<String> {
         let mut all = self.all(apps);

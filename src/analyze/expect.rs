@@ -1,8 +1,8 @@
 //! Checks the plan's expectations against the run's metrics.
 
 use crate::analyze::findings::ExpectationFinding;
-use crate::analyze::incident::damage::model::Harm;
 use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
+use crate::model::problem::Kind;
 use crate::model::{
     Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain,
 };
@@ -96,15 +96,7 @@ impl Expected {
         use GroupMetric::{PausedAtEnd, Unread};
         self.is_upper_bound()
             && match self.metric {
-                Some(MetricId::Audited(what)) => {
-                    matches!(
-                        what,
-                        Audited::Lost
-                            | Audited::Duplicated
-                            | Audited::OutOfOrder
-                            | Audited::Corrupt
-                    )
-                }
+                Some(MetricId::Harmed(_) | MetricId::Audited(Audited::Corrupt)) => true,
                 Some(MetricId::Group(what)) => {
                     what == PausedAtEnd || (what.needs_audit() && what != Unread)
                 }
@@ -113,8 +105,13 @@ impl Expected {
     }
 
     /// Whether it limits this kind of harm to the group's records.
-    pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
+    pub(crate) fn covers(&self, harm: Kind, group: Option<&str>) -> bool {
         self.is_on(harm.metric()) && (self.group.is_none() || self.group.as_deref() == group)
+    }
+
+    /// The only window that it covers. `None` for the whole run.
+    pub(crate) fn limited_window(&self) -> Option<&Window> {
+        self.window.as_ref().filter(|_| !self.is_whole_run())
     }
 
     pub(crate) fn is_on(&self, metric: MetricId) -> bool {
@@ -249,6 +246,21 @@ impl Expected {
             && let Some(met) = self.holds_from(count as f64)
         {
             return known(count as f64, Some(met), format!("at least {count}{unit}"));
+        }
+        // The true time lies between the two, so the result holds if it is the same for both.
+        if let Unknown::Late { value_us, delay_us } = unknown
+            && let Some(comparison) = self.comparison()
+        {
+            let [most, least] =
+                [value_us, value_us.saturating_sub(delay_us)].map(|us| us as f64 / 1e3);
+            let met = comparison.holds(most, self.value);
+            if met == comparison.holds(least, self.value) && !(least..most).contains(&self.value) {
+                return known(
+                    most,
+                    Some(met),
+                    format!("{} to {}{unit}", plain(least), plain(most)),
+                );
+            }
         }
         let value_in_words = NOT_MEASURED.to_owned();
         ExpectationFinding {

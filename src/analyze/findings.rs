@@ -12,6 +12,7 @@ pub(crate) use self::clients::{
     ConsumerFinding, GroupFinding, LatencyFinding, ProcessFinding, Quantiles, RequestFinding,
     RequesterFinding, StageFinding, WindowFinding,
 };
+use crate::analyze::account::Account;
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::by_setting::BySetting;
@@ -23,11 +24,12 @@ use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::Incident;
 use crate::analyze::labels::Labelled;
+use crate::analyze::lateness::Lateness;
 use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
 use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
 pub(crate) use crate::analyze::outage::OutageMetrics;
-use crate::analyze::problems::{Key, Problem};
+use crate::analyze::problems::Problem;
 use crate::analyze::roles::Roles;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
@@ -77,6 +79,8 @@ impl Verdict {
 pub struct Findings {
     /// The worst first. Every view of the run derives from this list.
     pub(crate) problems: Vec<Problem>,
+    /// What became of the records of each client.
+    pub(crate) accounts: Vec<Account>,
     /// The outcome in one word.
     pub verdict: Verdict,
     /// Why it is not PASS, most severe first.
@@ -118,6 +122,12 @@ pub struct Findings {
     pub(crate) audit: Option<AuditFinding>,
     /// The load generator's own health.
     pub(crate) generator: GeneratorFinding,
+    /// Absent if the generator was on time.
+    #[serde(skip_serializing_if = "Lateness::is_on_time")]
+    pub(crate) lateness: Lateness,
+    /// The share of this machine's CPU time that was in use during the load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) machine_busy_percent: Option<u64>,
     /// Producer-partition pairs and outage intervals that exceeded the tracking limit.
     pub(crate) stretches_not_kept: u64,
     /// Nodes found in a state that no step caused.
@@ -179,12 +189,6 @@ pub struct Findings {
     pub(crate) has_feeder: bool,
     #[serde(skip)]
     pub(crate) roles: Roles,
-    /// The counts of harmed records that are unknown, or only lower bounds.
-    #[serde(skip)]
-    pub(crate) uncounted: Vec<Key>,
-    /// The applications whose shortfall could not be estimated.
-    #[serde(skip)]
-    pub(crate) unknown_shortfalls: Vec<String>,
     /// The writers whose losses the plan chose not to check.
     #[serde(skip)]
     pub(crate) unaudited: Vec<String>,
@@ -211,13 +215,10 @@ impl Findings {
             .chain(consumer_groups)
     }
 
-    /// The acknowledged records that the audit missed because retention or a step had deleted them.
-    /// `None` selects all clients.
-    pub(crate) fn deleted_records(&self, client: Option<&str>) -> u64 {
-        let deleted = self.damage.iter().filter(|damage| {
-            damage.is_planned && (client.is_none() || damage.group.as_deref() == client)
-        });
-        deleted.map(|damage| damage.records).sum()
+    pub(crate) fn account(&self, client: &str) -> Option<&Account> {
+        self.accounts
+            .iter()
+            .find(|account| account.client == client)
     }
 
     /// With [`Incident::rows`] in place of each incident.

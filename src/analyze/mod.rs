@@ -14,6 +14,7 @@
 //! ```
 
 mod abort;
+pub(crate) mod account;
 pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod bench;
@@ -39,6 +40,7 @@ mod histograms;
 pub(crate) mod incident;
 mod known;
 pub(crate) mod labels;
+pub(crate) mod lateness;
 pub mod layers;
 pub(crate) mod live;
 mod load;
@@ -83,6 +85,7 @@ use crate::analyze::metrics::MetricSource;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
 use crate::analyze::parts::RunPart;
 use crate::ids::{BrokerId, TopicName};
+use crate::judge::bug::BugKind;
 use crate::model::ProducerSpec;
 use crate::record::apps::app_of_reader;
 use crate::record::course::{DeniedRequests, RunEvent, Watched};
@@ -131,6 +134,7 @@ pub struct Analysis {
     watched: Option<Watched>,
     /// A kill of these nodes begins with SIGTERM.
     unkillable: Vec<BrokerId>,
+    machine_busy_percent: Option<u64>,
     events_lost: u64,
     proxy_refused: u64,
     last_us: i64,
@@ -215,6 +219,7 @@ impl Analysis {
                 RunEvent::CpuPressure { percent, .. } => self
                     .program_warnings
                     .extend(warnings::of_cpu_pressure(*percent)),
+                RunEvent::MachineBusy { percent } => self.machine_busy_percent = Some(*percent),
                 RunEvent::Unkillable { nodes } => self.unkillable.clone_from(nodes),
                 RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
                 RunEvent::Denied(denied) => self.denials.push(denied.clone()),
@@ -274,15 +279,19 @@ impl Analysis {
         for group in &groups {
             totals.add(&group.totals);
         }
-        Findings {
+        let generator = self.generator.finding();
+        let workers = self.workers.findings(&self.generator);
+        let mut findings = Findings {
             totals,
+            lateness: lateness::Lateness::new(&generator, &workers),
+            workers,
             requesters: self.requesters.findings(),
             consumers: self.consumers.findings(),
             storm: self.storm.findings(),
             growth: self.growth.findings(&self.steps, &names),
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
-            generator: self.generator.finding(),
+            generator,
             stretches_not_kept: self.intervals.dropped
                 + self.groups.dropped()
                 + self.apps.dropped(),
@@ -292,7 +301,9 @@ impl Analysis {
             ended_ms: self.ending.time_us().map(millis),
             groups,
             ..Findings::default()
-        }
+        };
+        findings.accounts = account::all(self, &findings);
+        findings
     }
 
     fn compute_findings(&self) -> Findings {
@@ -314,7 +325,7 @@ impl Analysis {
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),
-            workers: self.workers.findings(&self.generator),
+            machine_busy_percent: self.machine_busy_percent,
             step_labels: self.labels.findings(&self.settings),
             load_test: self.load_test(),
             watch: self.watched.clone(),
@@ -342,9 +353,14 @@ impl Analysis {
         (findings.incidents, findings.other_changes) =
             incident::incidents(self, &explainer, &findings.layers);
         findings.apps = self.apps(&explainer, &findings, &findings.incidents);
-        findings.flows = self.effects.flows(&findings.incidents, &findings.apps);
+        findings.flows = self
+            .effects
+            .flows(&findings.incidents, &findings.apps, &self.settings);
+        self.add_exposures(&mut findings);
         findings.damage =
             incident::damage::find_all(self, &findings.incidents, &findings.apps, &findings.flows);
+        findings.accounts = account::all(self, &findings);
+        forget_made_up_errors(&mut findings);
         findings.expectations = self.check_expectations(&findings);
         self.judge(&mut findings, &outages);
         findings.summary = summary::sentences(&findings);
@@ -371,7 +387,7 @@ impl Analysis {
 
     /// Adds the problems, and the verdicts that follow from them.
     fn judge(&self, findings: &mut Findings, outages: &OutageReport) {
-        let found = problems::find(self, findings);
+        let found = problems::find(findings);
         let decision = verdict::decide(&verdict::Evidence {
             analysis: self,
             findings,
@@ -393,9 +409,17 @@ impl Analysis {
         findings.checks = decision.checks;
 
         let reasons = &decision.of_run.reasons;
-        (findings.problems, findings.unknown_shortfalls) =
-            problems::complete(found, reasons, self, findings);
-        findings.uncounted = problems::uncounted(self, findings);
+        findings.problems = problems::complete(found, reasons, self, findings);
+        let is_reason = findings
+            .reason_codes
+            .iter()
+            .any(|code| code.class == verdict::Class::GeneratorLate);
+        if let Some(late) = findings.lateness.describe().filter(|_| !is_reason) {
+            findings.warnings.insert(
+                0,
+                format!("{late}; times that this could have changed are unknown"),
+            );
+        }
         findings.by_setting = by_setting::BySetting::of(self, findings);
         for (position, problem) in findings.problems.iter().enumerate() {
             for case in problem
@@ -454,6 +478,13 @@ impl Analysis {
             threshold_us,
             due_until_us,
         }
+    }
+
+    fn is_load_test(&self) -> bool {
+        self.settings
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.is_load_test())
     }
 
     /// Without steps and a recovery phase, only the drain follows the baseline.
@@ -560,6 +591,26 @@ impl Analysis {
                 .steps()
                 .any(|other| other.parent == Some(step.step)),
             outages: outages.by_step.get(&step.step).cloned().unwrap_or_default(),
+        }
+    }
+}
+
+/// The wire takes a retry with other contents for a record that was never sent again. Where a flow
+/// has shown otherwise, that suspicion appears nowhere.
+fn forget_made_up_errors(findings: &mut Findings) {
+    for account in findings
+        .accounts
+        .iter()
+        .filter(|account| account.has_made_up_errors)
+    {
+        findings.main_error.remove(&account.client);
+        for app in findings
+            .apps
+            .iter_mut()
+            .filter(|app| app.name == account.client)
+        {
+            app.rejected_records.clear();
+            app.bugs.retain(|bug| bug.bug != BugKind::NoRetry);
         }
     }
 }

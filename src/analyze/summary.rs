@@ -1,5 +1,6 @@
 //! Formats the findings of a run as summary sentences, without further analysis.
 
+use crate::analyze::account::Written;
 use crate::analyze::count::Count;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::non_periodic;
@@ -13,6 +14,7 @@ use crate::record::apps::APP_ENGINE;
 use crate::record::event::{Totals, UNKNOWN_REASON};
 
 const INCIDENTS_MAX: usize = 5;
+const SATURATED_PERCENT: u64 = 90;
 
 /// All sentences, the most important first.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
@@ -67,7 +69,12 @@ pub(crate) fn has_only_apps(findings: &Findings) -> bool {
 /// Where the audit found a loss, or what it left out. Records that were only deleted are no loss.
 pub(crate) fn audit_sentence(findings: &Findings) -> Option<String> {
     let audit = findings.audit.as_ref()?;
-    let is_only_deleted = (1..=findings.deleted_records(None)).contains(&audit.totals.lost);
+    let deleted: u64 = findings
+        .accounts
+        .iter()
+        .map(|account| account.written.deleted)
+        .sum();
+    let is_only_deleted = (1..=deleted).contains(&audit.totals.lost);
     if is_only_deleted {
         None
     } else {
@@ -75,14 +82,28 @@ pub(crate) fn audit_sentence(findings: &Findings) -> Option<String> {
     }
 }
 
-/// Findings that belong to no incident: deleted topics and the time to discover new partitions.
+/// Findings that belong to no incident.
 pub(crate) fn notes(findings: &Findings) -> Vec<String> {
-    findings
-        .deleted_topics
-        .iter()
-        .map(deleted_topic)
-        .chain(findings.growth.iter().map(growth))
-        .collect()
+    let mut notes = Vec::from_iter(
+        saturation(findings.machine_busy_percent).map(|text| capitalize(&text) + "."),
+    );
+    for flow in findings.flows.iter().filter(|flow| flow.is_inferred) {
+        notes.push(format!(
+            "The flow `{}` was inferred from the IDs of its records.",
+            flow.name
+        ));
+    }
+    notes.extend(findings.deleted_topics.iter().map(deleted_topic));
+    notes.extend(findings.growth.iter().map(growth));
+    notes
+}
+
+/// `None` unless the machine was saturated.
+pub(crate) fn saturation(busy_percent: Option<u64>) -> Option<String> {
+    let percent = busy_percent.filter(|percent| *percent >= SATURATED_PERCENT)?;
+    Some(format!(
+        "this machine was saturated ({percent} % of its CPU time), which can lengthen outages"
+    ))
 }
 
 fn incident(incident: &Incident) -> String {
@@ -159,23 +180,22 @@ pub(crate) fn records(findings: &Findings) -> String {
     );
     text += &match audit {
         None => "; loss, duplicates and reordering unknown (no audit)".to_owned(),
-        Some(audit) => {
-            let is_exact = audit.is_complete(None);
+        Some(_) => {
             let producers = findings
                 .groups
                 .iter()
                 .filter(|group| group.engine != APP_ENGINE);
-            let deleted: u64 = producers
-                .map(|group| findings.deleted_records(Some(&group.name)))
-                .sum();
-            let mut parts = String::new();
-            for (at_least, label) in [
-                (audit.totals.lost.saturating_sub(deleted), "lost"),
-                (audit.totals.duplicated, "duplicated"),
-                (audit.totals.out_of_order, "reordered"),
-            ] {
-                parts += &format!(", {}", Count { at_least, is_exact }.labelled(label));
-            }
+            let written = Vec::from_iter(
+                producers.filter_map(|group| Some(findings.account(&group.name)?.written)),
+            );
+            let deleted: u64 = written.iter().map(|written| written.deleted).sum();
+            let sum = |count: fn(&Written) -> Count| written.iter().map(count).sum::<Count>();
+            let mut parts = format!(
+                ", {}, {}, {}",
+                sum(|written| written.lost).labelled("lost"),
+                sum(|written| written.duplicated).labelled("duplicated"),
+                sum(|written| written.reordered).labelled("reordered")
+            );
             if deleted > 0 {
                 parts += &format!(", {} deleted", grouped(deleted));
             }

@@ -40,12 +40,42 @@ fn the_records_of_a_deleted_topic_are_reported_as_gone() {
 
 const HANGS: &str = "1 producer-partition pair of group `steady` had not recovered by the end";
 
-const STALLED: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which \
-                       can look like an outage";
-
 /// The reason given when a node exits without a step.
 const ENDED: &str = "the container of broker 3 exited (observed at 14 s) without a step of the \
                      plan, so the results include an unplanned fault";
+
+#[test]
+fn a_late_generator_is_a_warning() {
+    const STALLED: &str = "it stalled for 501 ms (limit 500 ms)";
+    let stalled = |second, late_us| {
+        killed().generator_second(second, |reported| reported.reported_late_us = late_us)
+    };
+    for (stream, expected) in [
+        (
+            killed().generator(0, 10, 30_000),
+            Some("p99 30 ms in the baseline"),
+        ),
+        (killed().generator(11, 12, 501_000), Some(STALLED)),
+        (killed().generator(11, 12, 500_000), None),
+        (stalled(18, 501_000), Some(STALLED)),
+        // A stall in the warm-up counts only as far as it extends into the baseline.
+        (stalled(-2, 1_501_000), Some(STALLED)),
+        (stalled(-2, 1_500_000), None),
+    ] {
+        let findings = findings(&stream.end(20_000));
+        assert_eq!(
+            (findings.verdict, findings.lateness.is_late()),
+            (Verdict::Pass, expected.is_some())
+        );
+        if let Some(text) = expected {
+            assert!(
+                findings.warnings[0].contains(text),
+                "{:?}",
+                findings.warnings
+            );
+        }
+    }
+}
 
 #[test]
 fn verdicts_and_their_first_reasons() {
@@ -67,7 +97,7 @@ fn verdicts_and_their_first_reasons() {
         stream.generator_second(second, |reported| reported.refused_connections = count)
     };
     let damaged = |second: &mut ConsumerSecond| second.end_to_end = Some("none".to_owned());
-    let table: [(Sample, Verdict, &str); 30] = [
+    let table: [(Sample, Verdict, &str); 24] = [
         (steady_run().end(20_000), Verdict::Pass, ""),
         (
             killed().expect("records.failed", "==", 0.0).end(20_000),
@@ -106,17 +136,7 @@ fn verdicts_and_their_first_reasons() {
             Verdict::Unknown,
             "3 events were lost: the writer could not keep up",
         ),
-        (
-            killed().generator(0, 10, 30_000).end(20_000),
-            Verdict::Unknown,
-            "the load generator was late: p99 30 ms in the baseline, the limit is 20 ms",
-        ),
-        (
-            killed().generator(11, 12, 501_000).end(20_000),
-            Verdict::Unknown,
-            STALLED,
-        ),
-        // A late generator invalidates timings, but not a hang.
+        // A late generator changes neither a hang nor a count.
         (
             hang(killed()).generator(11, 12, 501_000).end(20_000),
             Verdict::Hang,
@@ -124,35 +144,8 @@ fn verdicts_and_their_first_reasons() {
         ),
         (
             unmet(killed()).generator(11, 12, 501_000).end(20_000),
-            Verdict::Unknown,
-            STALLED,
-        ),
-        (
-            killed().generator(11, 12, 500_000).end(20_000),
-            Verdict::Pass,
-            "",
-        ),
-        (
-            killed()
-                .generator_second(18, |reported| reported.reported_late_us = 501_000)
-                .end(20_000),
-            Verdict::Unknown,
-            STALLED,
-        ),
-        // A stall in the warm-up counts only as far as it extends into the baseline.
-        (
-            killed()
-                .generator_second(-2, |reported| reported.reported_late_us = 1_501_000)
-                .end(20_000),
-            Verdict::Unknown,
-            STALLED,
-        ),
-        (
-            killed()
-                .generator_second(-2, |reported| reported.reported_late_us = 1_500_000)
-                .end(20_000),
-            Verdict::Pass,
-            "",
+            Verdict::Fail,
+            "expected records.ok >= 1000000000, but it is 2200",
         ),
         (
             out_of_files(15, 3, out_of_files(3, 2, killed())).end(20_000),

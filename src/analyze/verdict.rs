@@ -10,11 +10,13 @@ mod namespace;
 mod tests;
 mod untested;
 
-use self::checks::{CHECKS, Rule};
 pub(crate) use self::checks::{
-    DRAIN_CUT_SHORT, NAMESPACE_DENIED, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED,
+    APP_CRASHED, APP_EXITED, CHECK_FAILED, CLIENT_BUG, DAMAGE_EXCEEDED, DRAIN_CUT_SHORT,
+    FLOW_BROKEN, NAMESPACE_DENIED, NOT_AUDITED, NOT_EXPOSED, RECORDS_FAILED, RECORDS_LOST,
+    RECORDS_SKIPPED,
 };
-pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
+use self::checks::{CHECKS, Rule};
+pub(crate) use self::class::{Class, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
@@ -22,21 +24,15 @@ use super::expect::Expected;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, TimedFailure};
 use super::metrics::MetricSource;
-use super::outage::{ABOVE_BASELINE_US, OutageReport};
+use super::outage::OutageReport;
 use super::problems::{Key, Problem};
 use super::workers::Worker;
 use crate::digits::moment_ms;
 use crate::ordering::Order;
 use crate::record::course::EndCause;
+use crate::record::effects::CommandKind;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
-
-/// A p99 send lateness in the baseline above this invalidates the run.
-pub(super) const LATENESS_P99_MAX_US: u64 = 20_000;
-
-/// The lateness of a record after the warm-up, or a process stall, above which the run is invalid.
-/// It would look like an outage.
-const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
 
 pub(super) struct Evidence<'a> {
     pub(super) analysis: &'a Analysis,
@@ -305,6 +301,8 @@ impl CheckSubject<'_> {
             Self::Records(name) => Some(name),
             Self::ConsumerGroup(group) => Some(group.name.as_str()),
             Self::Flow(flow) => return flow.apps.clone(),
+            // The failure of a helper is not that of an application.
+            Self::Command(command) if command.result.kind == CommandKind::Helper => None,
             Self::Command(_) => {
                 return evidence
                     .apps
@@ -346,7 +344,7 @@ impl Case<'_> {
             );
             for &(name, class, rule) in CHECKS {
                 let class = if class == Class::NotMet && is_about_damage {
-                    Class::Damage(Damage::Expectation)
+                    Class::Damage
                 } else {
                     class
                 };

@@ -1,9 +1,9 @@
 //! Warnings about measurement quality that do not change the verdict.
 
 use super::explanation::phrases::span;
+use super::lateness::DELAY_MAX_US;
 use super::load::GroupLoad;
 use super::settings::property;
-use super::verdict::LATENESS_P99_MAX_US;
 use super::workers::Worker;
 use super::{ABOVE_BASELINE_US, Analysis};
 use crate::model::Window;
@@ -40,12 +40,12 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
              broker logs are shifted"
         ));
     }
-    // A late baseline is a reason for the verdict.
+    // A late baseline has a warning of its own.
     let late_in = |window| {
         generator
             .lateness(window)?
             .quantile_us(0.99)
-            .filter(|us| *us > LATENESS_P99_MAX_US)
+            .filter(|us| *us > DELAY_MAX_US)
     };
     if let (None, Some(late_us)) = (late_in(&Window::Baseline), late_in(&Window::After)) {
         warnings.push(format!(

@@ -105,12 +105,7 @@ impl CommittedReader {
         visit: &mut Visit<'_>,
         mut hidden: Option<&mut Visit<'_>>,
     ) -> Result<Extent, String> {
-        let admin = Admin::new(
-            self.brokers.values().cloned().collect(),
-            self.security.named(CLIENT_ID),
-            self.clock.clone(),
-        );
-        let admin = admin.with_retry_timeout(self.stall_timeout);
+        let admin = self.admin();
         let Some(view) = describe(&admin, topic)
             .await
             .map_err(|why| format!("{topic} could not be read: {why}"))?
@@ -130,16 +125,7 @@ impl CommittedReader {
                 is_cancelled: false,
                 hidden: hidden.is_some().then_some(0..0),
             };
-            let mut reached = None;
-            let mut advanced_at = self.clock.now();
-            while let Err(why) = self.read_from_leader(&admin, &mut cursor, visit).await {
-                if std::mem::replace(&mut reached, cursor.next_offset) != cursor.next_offset {
-                    advanced_at = self.clock.now();
-                } else if self.clock.now().since(advanced_at) > self.stall_timeout {
-                    return Err(format!("{} could not be read: {why}", cursor.partition));
-                }
-                tokio::time::sleep(RETRY_BACKOFF).await;
-            }
+            self.read_with_retries(&admin, &mut cursor, visit).await?;
             if let Some((offsets, visit)) = cursor
                 .hidden
                 .take()
@@ -158,6 +144,52 @@ impl CommittedReader {
             }
         }
         Ok(extent)
+    }
+
+    /// Reads one partition from this offset on.
+    pub(crate) async fn read_from(
+        &self,
+        partition: &TopicPartition,
+        offset: i64,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), String> {
+        let mut cursor = ReadCursor {
+            partition: partition.clone(),
+            next_offset: Some(offset),
+            is_trimmed: false,
+            is_cancelled: false,
+            hidden: Some(0..0),
+        };
+        self.read_with_retries(&self.admin(), &mut cursor, visit)
+            .await
+    }
+
+    fn admin(&self) -> Admin {
+        let admin = Admin::new(
+            self.brokers.values().cloned().collect(),
+            self.security.named(CLIENT_ID),
+            self.clock.clone(),
+        );
+        admin.with_retry_timeout(self.stall_timeout)
+    }
+
+    async fn read_with_retries(
+        &self,
+        admin: &Admin,
+        cursor: &mut ReadCursor,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), String> {
+        let mut reached = cursor.next_offset;
+        let mut advanced_at = self.clock.now();
+        while let Err(why) = self.read_from_leader(admin, cursor, visit).await {
+            if std::mem::replace(&mut reached, cursor.next_offset) != cursor.next_offset {
+                advanced_at = self.clock.now();
+            } else if self.clock.now().since(advanced_at) > self.stall_timeout {
+                return Err(format!("{} could not be read: {why}", cursor.partition));
+            }
+            tokio::time::sleep(RETRY_BACKOFF).await;
+        }
+        Ok(())
     }
 
     /// A connection to the leader, and a position at offset 0.

@@ -6,9 +6,14 @@ use std::collections::BTreeMap;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::clock::Moment;
+use crate::ids::TopicName;
 
 #[derive(Debug, Default)]
-pub(crate) struct ServiceReports(Mutex<Reports>);
+pub(crate) struct ServiceReports {
+    groups: Mutex<Reports>,
+    /// The records per second that each application can take, by topic.
+    allowed_rates: Mutex<BTreeMap<TopicName, BTreeMap<String, f64>>>,
+}
 
 type Reports = BTreeMap<(String, u32), GroupService>;
 
@@ -28,7 +33,25 @@ pub(crate) struct GroupService {
 
 impl ServiceReports {
     fn reports(&self) -> MutexGuard<'_, Reports> {
-        self.0.lock()
+        self.groups.lock()
+    }
+
+    pub(crate) fn allow_rate(&self, app: &str, topic: &TopicName, per_second: f64) {
+        let mut rates = self.allowed_rates.lock();
+        rates
+            .entry(topic.clone())
+            .or_default()
+            .insert(app.to_owned(), per_second);
+    }
+
+    /// The records per second and topic that the slowest reader can take. Infinite without a limit.
+    pub(crate) fn allowed_rate(&self, topics: &[TopicName]) -> f64 {
+        let rates = self.allowed_rates.lock();
+        let of_readers = topics
+            .iter()
+            .filter_map(|topic| rates.get(topic))
+            .flat_map(BTreeMap::values);
+        of_readers.copied().fold(f64::INFINITY, f64::min)
     }
 
     pub(crate) fn report(&self, group: &str, report: GroupService) {

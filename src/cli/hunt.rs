@@ -320,6 +320,7 @@ impl Arguments {
             flow_topics: &flow_topics,
             tables: &tables,
             creates_topics: self.auto_create_topics,
+            is_strict: true,
             command: &self.command,
             app_keys: &app_keys,
             directory,

@@ -60,9 +60,9 @@ pub(super) struct Arguments {
     /// Inject only these faults or sets of faults, separated by commas [default: all]
     ///
     /// The sets are all, cluster, app and coordinators. The faults are app-restart, app-kill,
-    /// error-kill, app-scale, group-coord, txn-coord, restart, kill, pause, election, black-hole,
-    /// drop-ack, error, isolation and addresses. The sets dns, credentials and slow, and the fault
-    /// token-expiry, are not part of all.
+    /// error-kill, reject, app-scale, group-coord, txn-coord, restart, kill, pause, election,
+    /// black-hole, drop-ack, error and isolation. The sets dns, credentials and slow, and the faults
+    /// addresses and token-expiry, are not part of all.
     #[arg(
         long,
         value_name = "NAME",
@@ -73,9 +73,12 @@ pub(super) struct Arguments {
     faults: Vec<String>,
     #[command(flatten)]
     app: CommandArgs,
-    /// Let the brokers create the topics that clients ask for
+    /// Let the brokers create the topics that clients ask for [default if only --feed names a topic]
     #[arg(long, conflicts_with = "bootstrap")]
     auto_create_topics: bool,
+    /// Also fail for a client bug that did no harm
+    #[arg(long)]
+    strict: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = count::between(1, RUNS_MAX))]
     repeat: u32,
@@ -107,8 +110,7 @@ pub(super) struct Arguments {
             "seed",
             "out",
             "dry_run",
-            "command",
-            "bootstrap"
+            "command", "bootstrap", "strict"
         ]
     )]
     report: Option<PathBuf>,
@@ -202,6 +204,7 @@ async fn measure(
         flow_topics: &flow_topics,
         tables: &tables,
         creates_topics: arguments.auto_create_topics,
+        is_strict: arguments.strict,
         apps: apps.as_ref().map(|(path, text)| AppsFile { path, text }),
         command: &arguments.command,
         directory: &directory,

@@ -29,6 +29,7 @@ pub mod registry;
 pub(crate) mod remote;
 pub mod requesters;
 mod schedule;
+mod sent_outputs;
 pub(crate) mod share;
 pub(crate) mod traffic;
 mod witness;

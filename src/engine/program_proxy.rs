@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::SetOnce;
 
+use super::sent_outputs::SentOutputs;
 use super::workload::{SetupContext, Warnings};
 use crate::clock::Clock;
 use crate::cluster::existing::{GroupJournal, missing_acl};
@@ -13,6 +14,7 @@ use crate::cluster::proxy::ProxyConfig;
 use crate::ids::TopicName;
 use crate::kafka::proxy::{Denial, NamespaceSpec, ProxyOwner};
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::names::api_name;
 use crate::plan::Scenario;
 
@@ -33,6 +35,8 @@ struct Program {
     allows_writes: bool,
     denied_write: Arc<DeniedWrite>,
     produced_bytes: Arc<AtomicU64>,
+    /// `None` for a program that is not measured.
+    outputs: Option<Arc<SentOutputs>>,
 }
 
 impl ProxyOwner for Program {
@@ -84,6 +88,18 @@ impl ProxyOwner for Program {
     fn produced(&self, bytes: usize) {
         self.produced_bytes
             .fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    fn got_error(&self, record: &RecordEntry<'_>) {
+        if let Some(outputs) = &self.outputs {
+            outputs.got_error(record, self.clock.now());
+        }
+    }
+
+    fn may_reject(&self, topic: &TopicName, record: &RecordEntry<'_>) -> bool {
+        self.outputs
+            .as_ref()
+            .is_some_and(|outputs| outputs.may_reject(topic, record))
     }
 
     fn will_remove_group_config(&self, group: &str) -> bool {
@@ -146,7 +162,7 @@ pub(super) fn config(
     title: String,
     group: &str,
 ) -> ProxyConfig {
-    config_with(plan, context, title, group, Arc::default())
+    config_with(plan, context, title, group, Arc::default(), None)
 }
 
 pub(super) fn config_of_app(
@@ -154,10 +170,18 @@ pub(super) fn config_of_app(
     context: SetupContext<'_>,
     app: &str,
     denied_write: Arc<DeniedWrite>,
+    outputs: Arc<SentOutputs>,
 ) -> ProxyConfig {
     ProxyConfig {
         seed: plan.seed,
-        ..config_with(plan, context, format!("`{app}`"), app, denied_write)
+        ..config_with(
+            plan,
+            context,
+            format!("`{app}`"),
+            app,
+            denied_write,
+            Some(outputs),
+        )
     }
 }
 
@@ -168,6 +192,7 @@ fn config_with(
     title: String,
     group: &str,
     denied_write: Arc<DeniedWrite>,
+    outputs: Option<Arc<SentOutputs>>,
 ) -> ProxyConfig {
     let mut config = ProxyConfig::of(context.cluster, group, 0);
     config.namespace = namespace(plan, context);
@@ -184,6 +209,7 @@ fn config_with(
         allows_writes: context.allows_writes,
         denied_write,
         produced_bytes: Arc::clone(context.produced_bytes),
+        outputs,
     }));
     config
 }

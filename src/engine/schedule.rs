@@ -56,6 +56,9 @@ pub(super) fn due_times(
     else {
         return None;
     };
+    if group.profile.has_backpressure {
+        return None;
+    }
     let times = match arrivals {
         Arrivals::Constant => DueTimes::constant(rate_per_second, producer, group.count),
         Arrivals::Poisson => DueTimes::poisson(

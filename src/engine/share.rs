@@ -115,7 +115,12 @@ impl Division {
         };
         let mut assigned = 0;
         for (name, kind, engine, count, per_client) in producers.chain(requesters).chain(members) {
-            if engine == EngineKind::Java || observed.contains(name) {
+            // Only the coordinator knows how far the applications are.
+            let has_backpressure = plan
+                .producers
+                .iter()
+                .any(|group| group.name == *name && group.profile.has_backpressure);
+            if engine == EngineKind::Java || observed.contains(name) || has_backpressure {
                 division.undivided.push(name.clone());
                 continue;
             }

@@ -67,6 +67,18 @@ impl Poller {
             .map_err(|_| TargetError::NoCoordinator(key.clone()))
     }
 
+    /// The coordinators of those of the run's groups that have one.
+    pub(super) async fn group_coordinators(&self, members: &Control) -> Vec<BrokerId> {
+        let mut coordinators = Vec::new();
+        for name in members.groups.keys() {
+            let role = Target::Coordinator(Coordinator::Group(name.clone()));
+            if let Ok(Target::Node(node)) = self.find_coordinator(role, members).await {
+                coordinators.push(node);
+            }
+        }
+        coordinators
+    }
+
     /// Takes a snapshot with the data that `target` needs. For a fault it also includes the node's
     /// roles, if they arrive quickly.
     pub(super) async fn snapshot(&self, target: &Target, is_fault: bool) -> Sight {
@@ -99,6 +111,7 @@ impl Poller {
             running: up.iter().map(|(id, _)| *id).collect(),
             controller: controller.ok().flatten(),
             view: view.ok().flatten(),
+            coordinators: Vec::new(),
         }
     }
 }

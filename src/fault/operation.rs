@@ -77,6 +77,7 @@ pub(crate) enum Work {
         is_fault: bool,
         then: Function<Vec<BrokerId>, Result<Self, TargetError>>,
     },
+
     /// Parts in sequence, given the cluster's current brokers.
     Parts(Function<Vec<BrokerId>, Vec<Part>>),
     Repeat(u32, Vec<TimedStep>),
@@ -206,6 +207,43 @@ impl Work {
             operation,
         });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
+    }
+
+    /// [`Self::temporary`] with `wait` between the fault and the start of its duration. `None` for
+    /// work without parts.
+    pub(crate) fn held(&self, wait: &Operation) -> Option<Self> {
+        match self {
+            Self::Parts(parts) => {
+                let parts = Arc::clone(parts);
+                let wait = Part {
+                    after: None,
+                    round: None,
+                    operation: wait.clone(),
+                };
+                Some(Self::Parts(Arc::new(move |brokers| {
+                    let mut parts = parts(brokers);
+                    parts.insert(1, wait.clone());
+                    parts
+                })))
+            }
+            Self::Resolve {
+                targets,
+                is_fault,
+                then,
+            } => {
+                let then = Arc::clone(then);
+                let wait = wait.clone();
+                Some(Self::Resolve {
+                    targets: targets.clone(),
+                    is_fault: *is_fault,
+                    then: Arc::new(move |nodes| {
+                        let work = then(nodes)?;
+                        Ok(work.held(&wait).unwrap_or(work))
+                    }),
+                })
+            }
+            _ => None,
+        }
     }
 }
 

@@ -260,7 +260,10 @@ impl EventLoop {
                 ));
             }
             Instruction::Resolve { target, is_fault } => {
-                let snapshot = self.context.poller.snapshot(&target, is_fault).await;
+                let mut snapshot = self.context.poller.snapshot(&target, is_fault).await;
+                if let crate::model::Target::LeaderIn(_) = target {
+                    snapshot.coordinators = self.context.poller.group_coordinators(members).await;
+                }
                 let target = self.context.poller.find_coordinator(target, members).await;
                 self.schedule.resolved(
                     target.and_then(|target| target::nodes_of(&target, &snapshot, &mut self.rng)),

@@ -5,7 +5,7 @@
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
-use crate::ids::{BrokerId, TopicPartition};
+use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView};
 use crate::model::{Rack, Target};
 
@@ -22,6 +22,8 @@ pub(crate) struct Sight {
     pub(crate) controller: Option<BrokerId>,
     /// A running broker's metadata for all topics, if one responded.
     pub(crate) view: Option<ClusterView>,
+    /// The coordinator of each of the run's consumer groups, if the target depends on them.
+    pub(crate) coordinators: Vec<BrokerId>,
 }
 
 /// A node that a target resolved to, and its roles just before the step fired.
@@ -97,6 +99,7 @@ pub(crate) fn nodes_of(
                     .ok_or_else(|| TargetError::NoLeader(partition.clone()))?,
             ]
         }
+        Target::LeaderIn(topic) => vec![leader_in(topic, snapshot)?],
         Target::FollowerOf(partition) => {
             let view = partition_of(partition, snapshot)?;
             let mut followers = view
@@ -118,6 +121,30 @@ pub(crate) fn nodes_of(
         Target::Coordinator(_) => return Err(TargetError::NoCoordinator(target.to_string())),
     };
     Ok(ids.into_iter().map(|id| describe(id, snapshot)).collect())
+}
+
+/// A consumer whose coordinator is cut off may stop working before it writes to that broker.
+fn leader_in(topic: &TopicName, snapshot: &Sight) -> Result<BrokerId, TargetError> {
+    let first = TopicPartition {
+        topic: topic.clone(),
+        partition: PartitionIndex(0),
+    };
+    partition_of(&first, snapshot)?;
+    let topics = snapshot.view.iter().flat_map(|view| &view.topics);
+    let partitions = topics
+        .filter(|view| view.name == *topic)
+        .flat_map(|view| &view.partitions);
+    let groups_of = |broker: &BrokerId| {
+        snapshot
+            .coordinators
+            .iter()
+            .filter(|coordinator| *coordinator == broker)
+            .count()
+    };
+    partitions
+        .filter_map(|partition| partition.leader)
+        .min_by_key(groups_of)
+        .ok_or(TargetError::NoLeader(first))
 }
 
 fn brokers_in(rack: &Rack, snapshot: &Sight) -> Result<Vec<BrokerId>, TargetError> {
@@ -190,6 +217,7 @@ mod tests {
             brokers: ids(&[1, 2, 3]),
             running: ids(&[1, 3]),
             controller: Some(BrokerId(4)),
+            coordinators: Vec::new(),
             view: Some(ClusterView {
                 topics: vec![orders],
                 ..ClusterView::default()
@@ -215,6 +243,22 @@ mod tests {
         ];
         for (target, nodes) in rows {
             assert_eq!(resolved(&target, &snapshot()), Ok(nodes), "{target:?}");
+        }
+    }
+
+    #[test]
+    fn the_leader_in_a_topic_avoids_the_coordinators() {
+        let partitions = vec![partition(0, Some(3), &[3]), partition(1, Some(1), &[1])];
+        for (coordinators, leader) in [(&[][..], 3), (&[3], 1), (&[1], 3), (&[3, 1, 3], 1)] {
+            let mut snapshot = Sight {
+                coordinators: coordinators.iter().map(|id| BrokerId(*id)).collect(),
+                ..snapshot()
+            };
+            snapshot.view.as_mut().unwrap().topics = vec![TopicView::orders(partitions.clone())];
+            assert_eq!(
+                resolved(&Target::LeaderIn("orders".into()), &snapshot),
+                Ok(vec![leader])
+            );
         }
     }
 

@@ -196,7 +196,7 @@ pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 /// Kafka's limit of 249, minus room for `-0` and the additions in client ids.
 pub(crate) const NAME_BYTES_MAX: usize = 200;
 /// The conditions of `wait` and `then`.
-pub(crate) const CONDITION_PATTERN: &str = r"^(isr-full|caught-up|clients-recovered|apps-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
+pub(crate) const CONDITION_PATTERN: &str = r"^(isr-full|caught-up|clients-recovered|apps-recovered|apps-committed|apps-met|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
 pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+(\.[0-9]+)? *([kKMG]|[KMG]i)?B */ *s$";

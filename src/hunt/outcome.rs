@@ -11,7 +11,10 @@ use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
 use super::start_up::FirstWork;
 use crate::analyze::apps::model::{App, AppHang};
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::verdict::{Class, Damage, NAMESPACE_DENIED, classes};
+use crate::analyze::verdict::{
+    APP_CRASHED, APP_EXITED, CHECK_FAILED, Class, FLOW_BROKEN, NAMESPACE_DENIED, RECORDS_LOST,
+    RECORDS_SKIPPED, ReasonCode, classes,
+};
 use crate::ids::TopicName;
 use crate::judge::bug::{Bug, BugKind};
 use crate::masking::Masked;
@@ -239,7 +242,7 @@ impl Outcome {
                 *class = Class::Unreliable;
             }
         }
-        let mut symptoms = symptoms(app, &reasons);
+        let mut symptoms = symptoms(app, &findings.reason_codes, &reasons);
         if findings.reason_codes.contains(&NAMESPACE_DENIED) {
             symptoms.retain(|symptom| symptom.kind != SymptomKind::Hang);
         }
@@ -398,30 +401,31 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
     all
 }
 
-fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
+/// `reasons` has an entry for each of the `codes`.
+fn symptoms(app: &App, codes: &[ReasonCode], reasons: &[(Class, String)]) -> Vec<Symptom> {
     let symptom = Symptom::new;
     let mut all = Vec::new();
     // That bug is the same symptom, and says more.
     let never_retries = app.bugs.iter().any(|bug| bug.bug == BugKind::NoRetry);
-    for (class, text) in reasons {
-        let (kind, title) = match class {
-            Class::Damage(Damage::Crash) if app.is_in_crash_loop() => {
+    for (code, (class, text)) in codes.iter().zip(reasons) {
+        let (kind, title) = match (*code, class) {
+            (APP_CRASHED, _) if app.is_in_crash_loop() => {
                 (SymptomKind::CrashLoop, "keeps crashing")
             }
-            Class::Damage(Damage::Crash) => (SymptomKind::Crash, "crashes"),
-            Class::Damage(Damage::Exit) => (
+            (APP_CRASHED, _) => (SymptomKind::Crash, "crashes"),
+            (APP_EXITED, _) => (
                 SymptomKind::Crash,
                 "exits with code 0 and leaves its work undone",
             ),
-            Class::Hang if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
-            Class::Damage(Damage::Lost) => (SymptomKind::Loss, "loses acknowledged records"),
-            Class::Damage(Damage::Skipped) => (SymptomKind::Skipped, "skips records"),
-            Class::Damage(Damage::BrokenFlow) => (
+            (_, Class::Hang) if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
+            (RECORDS_LOST, _) => (SymptomKind::Loss, "loses acknowledged records"),
+            (RECORDS_SKIPPED, _) => (SymptomKind::Skipped, "skips records"),
+            (FLOW_BROKEN, _) => (
                 SymptomKind::BrokenGuarantee,
                 "breaks the guarantee of a flow",
             ),
-            Class::Damage(Damage::FailedCheck) => (SymptomKind::CheckFailed, "fails a check"),
-            Class::NotWritten if !never_retries => {
+            (CHECK_FAILED, _) => (SymptomKind::CheckFailed, "fails a check"),
+            (_, Class::NotWritten) if !never_retries => {
                 (SymptomKind::FailedSends, "fails to write records")
             }
             _ => continue,
@@ -432,7 +436,12 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             None
         };
         let at_ms = match kind {
-            SymptomKind::Skipped => app.skips.iter().map(|skip| skip.at_ms).min(),
+            SymptomKind::Skipped => app
+                .skips
+                .iter()
+                .filter(|skip| !skip.what.is_planned)
+                .map(|skip| skip.at_ms)
+                .min(),
             SymptomKind::FailedSends => app
                 .rejected_records
                 .iter()
@@ -696,7 +705,9 @@ mod tests {
             ("records_failed", Some(SymptomKind::FailedSends)),
             ("not_audited", None),
         ] {
-            let found = symptoms(&App::default(), &[(Class::of(code), code.to_owned())]);
+            let class = Class::of(code);
+            let codes = [ReasonCode { name: code, class }];
+            let found = symptoms(&App::default(), &codes, &[(class, code.to_owned())]);
             assert_eq!(
                 found.first().map(|symptom| symptom.kind),
                 expected,

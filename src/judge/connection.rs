@@ -96,6 +96,7 @@ impl Tracker {
                     self.closed(at, index, &connection, *by_client);
                 }
                 (OnWire::Injected(duration), _) => self.injected(at, index, *duration),
+                (OnWire::RejectedForGood, _) => self.rejected_for_good(at),
                 (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),
                 (OnWire::Violation(detail), _) => self.emit_once(
                     at,

@@ -336,6 +336,8 @@ impl Tracker {
                 .values()
                 .any(|instance| instance.transactional_id.is_some()),
             Feature::Writes => !self.metrics.outputs.is_empty(),
+            Feature::OnlyReads => self.reads.has_inputs() && !self.is_writer(),
+            Feature::Rejected => self.activity.was_rejected,
         }
     }
 }

@@ -137,6 +137,7 @@ pub(crate) enum OnWire {
         by_client: bool,
     },
     Injected(#[serde(with = "as_micros")] Duration),
+    RejectedForGood,
     /// The rule at this position has fired.
     Fired(usize),
     Violation(String),
@@ -173,6 +174,7 @@ impl Input {
             ProxyEvent::Unanswered(call) => OnWire::Unanswered(call.correlation_id),
             ProxyEvent::Closed { by_client } => OnWire::Closed { by_client },
             ProxyEvent::Injected(duration) => OnWire::Injected(duration),
+            ProxyEvent::RejectedForGood => OnWire::RejectedForGood,
             ProxyEvent::Fired { rule, .. } => OnWire::Fired(rule),
             ProxyEvent::Violation(detail) => OnWire::Violation(detail.to_owned()),
             ProxyEvent::TlsFailed(detail) => OnWire::TlsFailed(detail.to_owned()),

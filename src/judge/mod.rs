@@ -61,6 +61,7 @@ mod pending;
 mod positions;
 pub(crate) mod processes;
 mod read;
+mod readiness;
 mod reads;
 mod rejections;
 mod rhythm;
@@ -80,4 +81,5 @@ mod writes;
 
 pub(crate) use self::input::{Ending, Input, LeaderPoll, LogOffsets, Settings};
 pub(crate) use self::outbox::Role;
+pub(crate) use self::readiness::TopicProgress;
 pub(crate) use self::tracker::Tracker;

@@ -1,6 +1,7 @@
 //! An application's progress through its input, for the end of a run with flows or checks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use super::read::PartitionRead;
@@ -70,9 +71,31 @@ impl Tracker {
         self.metrics.outputs.clone()
     }
 
+    /// See [`PartitionRead::commits_at_exits`].
+    pub(crate) fn commits_at_exits(&self) -> BTreeMap<TopicPartition, BTreeMap<i64, Moment>> {
+        self.inputs()
+            .map(|(name, read)| (name.clone(), read.commits_at_exits.clone()))
+            .collect_tree()
+    }
+
+    /// The offsets that it never fetched, although the log had them.
+    pub(crate) fn skipped(&self) -> Vec<(TopicPartition, Range<i64>)> {
+        self.reads.skipped.clone()
+    }
+
     pub(crate) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
         self.inputs()
             .filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?)))
+            .collect_tree()
+    }
+
+    /// The first offset that waits in each partition that it both writes and reads. That includes
+    /// a retry topic that the plan ignores, or on which it has not committed yet.
+    pub(crate) fn read_back(&self) -> BTreeMap<TopicPartition, i64> {
+        let reads = self.reads.all.iter();
+        reads
+            .filter(|(name, _)| self.metrics.outputs.contains(&name.topic))
+            .map(|(name, read)| (name.clone(), read.backlog.committed.unwrap_or(0)))
             .collect_tree()
     }
 

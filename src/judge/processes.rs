@@ -1,7 +1,7 @@
 //! What an application's processes did: their use of resources, their starts and ends, and their
 //! rebalances.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::record::apps::{AppEvent, ProcessState, Resources};
@@ -46,8 +46,11 @@ pub(crate) struct ProcessFacts {
     pub(crate) kills: Vec<Kill>,
     /// When a process started, was signalled or ended, or a rule fired.
     pub(crate) changes_us: Vec<i64>,
-    /// When a step or a rule stopped an instance.
+    /// When a step or a rule stopped an instance that had to keep working.
     pub(super) stops: Vec<(i64, u32)>,
+    /// The instances that run, and those of them whose process may stop after the fault `reject`.
+    running: BTreeSet<u32>,
+    may_stop: BTreeSet<u32>,
     /// When a member got its assignment, also without a new generation.
     pub(crate) rebalances_us: Vec<i64>,
     /// The end of the load.
@@ -105,16 +108,25 @@ impl ProcessFacts {
             }
             AppEvent::Exit(ref exit) => {
                 self.previous.remove(&exit.instance);
+                self.running.remove(&exit.instance);
+                self.may_stop.remove(&exit.instance);
                 self.changes_us.push(at_us);
             }
             AppEvent::Process {
                 instance,
                 state: ProcessState::Stopping,
             } => {
-                self.stops.push((at_us, instance));
+                if !self.may_stop.contains(&instance) {
+                    self.stops.push((at_us, instance));
+                }
                 self.changes_us.push(at_us);
             }
-            AppEvent::Process { .. } | AppEvent::Fired(_) => self.changes_us.push(at_us),
+            AppEvent::Process { instance, .. } => {
+                self.running.insert(instance);
+                self.changes_us.push(at_us);
+            }
+            AppEvent::Fired(_) => self.changes_us.push(at_us),
+            AppEvent::RejectedForGood => self.may_stop.clone_from(&self.running),
             AppEvent::Rebalance { .. } | AppEvent::Rejoined => self.rebalances_us.push(at_us),
             _ => {}
         }

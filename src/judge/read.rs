@@ -1,5 +1,6 @@
 //! One partition that an application reads, whichever instance fetches it. Pure.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -55,6 +56,13 @@ pub(super) struct PartitionRead {
     /// The highest offset that it has tried to commit.
     pub(super) attempted: Option<i64>,
     pub(super) commit_sent_at: Moment,
+    /// The offset in its last commit request, whose response a process may not live to see.
+    pub(super) commit_sent: Option<i64>,
+    /// The offsets that it had committed when a process ended, with the first such time.
+    pub(super) commits_at_exits: BTreeMap<i64, Moment>,
+    /// Its own last advance, and whether that left records waiting that had been readable for a while.
+    pub(super) progressed_at: Moment,
+    pub(super) left_old_records: bool,
     /// Its last advance left old records waiting.
     pub(super) is_behind: bool,
     pub(super) at_commit: Option<AtCommit>,

@@ -12,6 +12,7 @@ use super::input::{LeaderPoll, LogOffsets};
 use super::instance::{Instance, leader_seen};
 use super::outbox::{Outbox, absolute_us};
 use super::read::{PartitionRead, ReadProfile};
+use super::readiness::BEHIND_BY;
 use super::timing::SOCKET_TIMEOUT;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
@@ -56,6 +57,8 @@ pub(super) struct Reads {
     /// commit.
     pub(super) recounted: u64,
     pub(super) sample: Sample,
+    /// The offsets that it never fetched. They are known at the end of the run.
+    pub(super) skipped: Vec<(TopicPartition, Range<i64>)>,
 }
 
 /// A partition in a Fetch request.
@@ -106,6 +109,22 @@ impl Reads {
                 .range(first..)
                 .next()
                 .is_some_and(|(name, _)| name.topic == *topic)
+    }
+
+    /// Whether a leader has listed the partitions of a topic that it reads.
+    pub(super) fn knows_partitions(&self, topic: &TopicName) -> bool {
+        self.inputs.contains(topic)
+    }
+
+    pub(super) fn process_ended(&mut self, at: Moment) {
+        for read in self.all.values_mut() {
+            for offset in [read.backlog.committed, read.commit_sent]
+                .into_iter()
+                .flatten()
+            {
+                read.commits_at_exits.entry(offset).or_insert(at);
+            }
+        }
     }
 
     pub(super) fn is_committed(&self, topic: &TopicName) -> bool {
@@ -290,6 +309,8 @@ impl Reads {
             let waited = read.advanced(at, name, &self.profile, outbox);
             longest =
                 longest.max(waited.map(|waited| (waited, read.backlog.is_decided_by_commits())));
+            read.progressed_at = at;
+            read.left_old_records = read.backlog.is_behind(at, BEHIND_BY);
             read.is_behind = read.backlog.is_behind(at, read.allowed(&self.profile));
             if read.is_behind {
                 busy.extend(read.reader);
@@ -523,6 +544,7 @@ impl Reads {
                 continue;
             };
             read.commit_sent_at = at;
+            read.commit_sent = Some(*offset);
             let has_worked = read.first_received_at.is_some()
                 && *offset
                     > read

@@ -306,6 +306,8 @@ impl Tracker {
         );
         self.abandon_transactions(at, index);
         self.resends.forget(index);
+        self.activity.may_stop.remove(&index);
+        self.reads.process_ended(at);
         self.refetches.forget();
         let read_until = self.instance(index).left_at.take().unwrap_or(at);
         if self.closed_at.is_none() && !is_done {

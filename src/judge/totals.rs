@@ -5,7 +5,7 @@ use super::outbox::Outbox;
 use super::read::PartitionRead;
 use super::reads::Reads;
 use crate::clock::Moment;
-use crate::record::apps::{AppEvent, Progress};
+use crate::record::apps::{AppEvent, Progress, SkipReason};
 use crate::record::groups::{FinalOffsets, GroupEvent, Sample};
 
 const SAMPLED_MAX: usize = 200;
@@ -114,6 +114,13 @@ impl Reads {
                 .into_iter()
                 .chain(read.jumps.finish(name))
             {
+                if let AppEvent::Skipped {
+                    from, to, reason, ..
+                } = event
+                    && reason != SkipReason::Deleted
+                {
+                    self.skipped.push((name.clone(), from..to));
+                }
                 outbox.event(at, event);
             }
             if let Some((_, since)) = read.blocked.take() {

@@ -19,6 +19,7 @@ use super::input::{Input, Settings};
 use super::instance::{Instance, KnownLeader, leader_seen};
 use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
+use super::readiness::Activity;
 use super::reads::{FetchedPartition, Reads};
 use super::rejections::Rejections;
 use super::rules::Rules;
@@ -70,6 +71,7 @@ pub(crate) struct Tracker {
     pub(super) restarts: Restarts,
     pub(super) rejections: Rejections,
     pub(super) signals: Signals,
+    pub(super) activity: Activity,
     pub(super) metrics: WireMetrics,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
@@ -209,6 +211,9 @@ impl Tracker {
     pub(super) fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
         let at = call.sent_at;
         self.metrics.count_request(index, call.api);
+        if call.expects_response {
+            self.activity.apis.insert(call.api);
+        }
         self.reads.first_request.get_or_insert(at);
         connection
             .in_flight
@@ -253,6 +258,7 @@ impl Tracker {
         let Produce { acks, batches, .. } = produce;
         let acks = *acks;
         self.rejections.request(at, produce);
+        self.activity.produced_at = Some(at);
         self.request_timeout = self.request_timeout.max(produce.timeout);
         if !std::mem::replace(&mut connection.has_produced, true) {
             self.emit_once(at, AppEvent::Acks { acks });

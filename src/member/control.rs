@@ -54,6 +54,22 @@ pub(crate) trait Members: Debug + Send + Sync {
         false
     }
 
+    /// Succeeds if a successor would find an offset for each partition with records.
+    fn has_committed(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Succeeds if the protocol fault that is in force has hit the application, or, if that cannot
+    /// hit it, if it has worked since then.
+    fn has_met_fault(&self, _since: Moment) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Tells the application's proxy which topics are the outputs of its flows.
+    fn find_flow_topics(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async {})
+    }
+
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError>;
 
     /// Records a new size without starting or stopping anything. Returns the old size and the

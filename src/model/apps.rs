@@ -134,17 +134,23 @@ pub(crate) enum Feature {
     Transactions,
     /// It has sent a Produce request.
     Writes,
+    /// It reads, and writes nothing but its own state.
+    OnlyReads,
+    /// The fault `reject` has hit it.
+    Rejected,
 }
 
 impl Usage {
-    const NAMES: [(&str, Feature); 4] = [
+    const NAMES: [(&str, Feature); 6] = [
         ("uses-group", Feature::Group),
         ("subscribes", Feature::Subscription),
         ("uses-transactions", Feature::Transactions),
         ("writes", Feature::Writes),
+        ("only-reads", Feature::OnlyReads),
+        ("was-rejected", Feature::Rejected),
     ];
 
-    pub(crate) fn forms() -> [String; 4] {
+    pub(crate) fn forms() -> [String; 6] {
         Self::NAMES.map(|(name, _)| format!("{name}(APP)"))
     }
 

@@ -27,6 +27,8 @@ impl fmt::Display for Condition {
             Self::Elapsed(time) => f.write_str(&show_duration(*time)),
             Self::ClientsRecovered => f.write_str("clients-recovered"),
             Self::AppsRecovered(_) => f.write_str("apps-recovered"),
+            Self::AppsCommitted(_) => f.write_str("apps-committed"),
+            Self::AppsMet(_) => f.write_str("apps-met"),
             Self::GroupsStable => f.write_str("groups-stable"),
         }
     }

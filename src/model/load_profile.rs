@@ -18,6 +18,8 @@ pub(crate) struct LoadProfile {
     pub(crate) records: Option<u64>,
     /// Each topic has this many producers, which write only to it.
     pub(crate) per_topic: Option<NonZeroU32>,
+    /// The rate falls to what the applications that read its topics keep up with.
+    pub(crate) has_backpressure: bool,
 }
 
 /// A time in which the rate changes linearly. Both ends are shares of the group's `rate`.

@@ -13,11 +13,14 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Serialize};
 
 use super::Window;
+use super::problem::Kind;
 
 /// A metric of a run. `table` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MetricId {
     Records(Fate),
+    /// The records that the audit finds lost, duplicated or reordered.
+    Harmed(Kind),
     Audited(Audited),
     RecordsFailedPercent,
     RecordsOkPerSecond,
@@ -89,12 +92,6 @@ pub(crate) enum Fate {
 pub(crate) enum Audited {
     /// Present in the log.
     Found,
-    /// Acknowledged, but missing from the log.
-    Lost,
-    /// Copies beyond the first.
-    Duplicated,
-    /// Stored after a record that was sent later.
-    OutOfOrder,
     /// Reported as failed, but present in the log.
     FailedFound,
     /// Indeterminate, and present in the log.

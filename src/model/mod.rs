@@ -18,6 +18,7 @@ mod input_condition;
 mod link;
 mod load_profile;
 mod metric;
+pub(crate) mod problem;
 mod requesters;
 mod reserved;
 mod rules;

@@ -51,11 +51,25 @@ pub(crate) enum Condition {
     ClientsRecovered,
     /// None of these applications is stalled. The list holds all of the plan's applications.
     AppsRecovered(Vec<String>),
+    /// Each of these applications has committed an offset on every partition that has had records.
+    AppsCommitted(Vec<String>),
+    /// Each of these applications has met the protocol fault that is in force, or else has worked.
+    AppsMet(Vec<String>),
     /// Every consumer group is stable, and running members own all its partitions.
     GroupsStable,
 }
 
 impl Condition {
+    /// The applications that it is about.
+    pub(crate) fn apps_mut(&mut self) -> Option<&mut Vec<String>> {
+        match self {
+            Self::AppsRecovered(apps) | Self::AppsCommitted(apps) | Self::AppsMet(apps) => {
+                Some(apps)
+            }
+            _ => None,
+        }
+    }
+
     pub(crate) fn time(&self) -> Option<Duration> {
         if let Self::Elapsed(time) = self {
             Some(*time)

@@ -10,6 +10,37 @@ pub(crate) struct SuiteFault {
     pub(crate) description: &'static str,
 }
 
+/// What an application must do for a fault to test it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Demand {
+    /// Any work while the fault is in force.
+    Work,
+    /// Any work from its first step to its last. Its effect is brief, or stays.
+    WorkAround,
+    /// A step stops one of its instances, which has had work.
+    Stop,
+    /// The same, and a writer's requests fail.
+    StopInErrors,
+    /// The fault hits one of its Produce requests.
+    Writes,
+    /// The fault hits an output of one of its flows.
+    FlowOutput,
+}
+
+impl SuiteFault {
+    pub(crate) fn demand(&self) -> Demand {
+        match self.name {
+            "app-restart" | "app-kill" | "app-scale" => Demand::Stop,
+            "error-kill" => Demand::StopInErrors,
+            "drop-ack" | "error" => Demand::Writes,
+            "reject" => Demand::FlowOutput,
+            "group-coord" | "txn-coord" | "restart" | "kill" | "pause" | "black-hole"
+            | "isolation" | "slow-link" | "narrow-link" => Demand::Work,
+            _ => Demand::WorkAround,
+        }
+    }
+}
+
 /// The faults that `--faults` selects with one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultSet {
@@ -35,7 +66,7 @@ const fn fault(name: &'static str, set: Option<FaultSet>, description: &'static 
 /// The application's own faults come first, so that no restart ends a later hang. `isolation` moves
 /// leaders, so it follows the faults that expect each broker to lead partitions. `addresses` is
 /// last, because a client that does not find the brokers cannot be tested further.
-pub(crate) static FAULTS: [SuiteFault; 26] = [
+pub(crate) static FAULTS: [SuiteFault; 27] = [
     fault(
         "app-restart",
         Some(FaultSet::App),
@@ -49,8 +80,14 @@ pub(crate) static FAULTS: [SuiteFault; 26] = [
     fault(
         "error-kill",
         Some(FaultSet::App),
-        "Produce requests fail with NOT_ENOUGH_REPLICAS. After 7 s, one instance is killed and \
-         starts again.",
+        "Produce requests fail with NOT_ENOUGH_REPLICAS, and after 7 s an instance is killed. One \
+         that only reads is killed just after a commit.",
+    ),
+    fault(
+        "reject",
+        Some(FaultSet::App),
+        "Three Produce requests for a flow's output fail for good, with INVALID_RECORD. The application \
+         may stop, and is restarted.",
     ),
     fault(
         "app-scale",
@@ -166,12 +203,13 @@ pub(crate) static FAULTS: [SuiteFault; 26] = [
     ),
     fault(
         "addresses",
-        Some(FaultSet::Cluster),
+        None,
         "Every broker moves to a new address; only the bootstrap addresses still work.",
     ),
 ];
 
-/// The default. The other faults need privileges or security settings, so the user selects them.
+/// The default. The other faults need privileges or security settings, or hang correct clients, so
+/// the user selects them.
 const STANDARD: &[FaultSet] = &[FaultSet::App, FaultSet::Coordinators, FaultSet::Cluster];
 
 const SETS: [(&str, &[FaultSet]); 7] = [

@@ -2,13 +2,15 @@
 
 use std::fmt;
 
-use crate::ids::{BrokerId, TopicPartition};
+use crate::ids::{BrokerId, TopicName, TopicPartition};
 
 /// A node by its ID, or a role that is resolved when the step runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
     Node(BrokerId),
     LeaderOf(TopicPartition),
+    /// A leader of one of its partitions that coordinates the fewest of the run's consumer groups.
+    LeaderIn(TopicName),
     /// The first replica in the partition's ISR that is not its leader.
     FollowerOf(TopicPartition),
     Controller,
@@ -44,7 +46,7 @@ impl Target {
     pub(crate) fn needs_metadata(&self) -> bool {
         matches!(
             self,
-            Self::LeaderOf(_) | Self::FollowerOf(_) | Self::Coordinator(_)
+            Self::LeaderOf(_) | Self::LeaderIn(_) | Self::FollowerOf(_) | Self::Coordinator(_)
         )
     }
 }
@@ -54,6 +56,7 @@ impl fmt::Display for Target {
         match self {
             Self::Node(id) => write!(f, "node {id}"),
             Self::LeaderOf(partition) => write!(f, "leader-of({partition})"),
+            Self::LeaderIn(topic) => write!(f, "leader-of({topic})"),
             Self::FollowerOf(partition) => write!(f, "follower-of({partition})"),
             Self::Controller => f.write_str("controller"),
             Self::Random => f.write_str("random"),

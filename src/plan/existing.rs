@@ -9,9 +9,9 @@ use toml_edit::DocumentMut;
 
 use super::sections::PLAN;
 use super::{Problems, Scenario};
-use crate::grammar::{CONDITION_PATTERN, Kind, TOPIC_NAME, Table, words};
+use crate::grammar::{CONDITION_PATTERN, Kind, TOPIC_NAME, Table};
 use crate::ids::BrokerId;
-use crate::model::{ClusterConfig, Coordinator, ExistingSpec, PodSelector};
+use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
 
 const HEADER: &str = "\n[existing]\n";
 
@@ -202,13 +202,12 @@ fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
             },
             DeValue::String(text),
         ) => {
-            // Prefixes every role of the form NAME(TOPIC/PARTITION), except a transaction
-            // coordinator, which names a group.
-            if let Some(length) = words::call(text)
-                .filter(|_| Coordinator::parse(text).is_none())
-                .map(|(role, ..)| role.len())
+            // The other roles name a group or a rack.
+            if let Some(role) = ["leader-of(", "follower-of("]
+                .iter()
+                .find(|role| text.starts_with(**role))
             {
-                text.to_mut().insert_str(length + 1, prefix);
+                text.to_mut().insert_str(role.len(), prefix);
             }
         }
         _ => {}

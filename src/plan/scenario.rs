@@ -212,6 +212,19 @@ impl Scenario {
             .unwrap_or_default()
     }
 
+    /// Whether a fault can hit an application while it starts, so that no time is free of faults. The
+    /// trials of a hunt without rules must be comparable with those that have some.
+    pub(crate) fn may_inject_at_start(&self) -> bool {
+        !self.rules.is_empty() || self.namespace.is_some()
+    }
+
+    /// Whether a `delete-records` step removes records of this topic.
+    pub(crate) fn deletes_records_of(&self, topic: &TopicName) -> bool {
+        let kind = crate::step::delete_records::KIND.kind();
+        self.operations()
+            .any(|operation| operation.kind == kind && operation.subject.topic() == Some(topic))
+    }
+
     /// Whether the plan can run only with `--bootstrap`.
     pub(crate) fn needs_existing_cluster(&self) -> bool {
         self.existing.is_some()

@@ -44,6 +44,9 @@ pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
         profile
             .records
             .map(|records| format!("stops after {} records", grouped(records))),
+        profile
+            .has_backpressure
+            .then(|| "slows down to what the applications keep up with".to_owned()),
     ];
     lines
         .into_iter()
@@ -88,6 +91,7 @@ pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
                 "hot_key_ratio": profile.hot_key_ratio,
                 "schedule": profile.schedule.iter().map(period).collect::<Vec<_>>(),
                 "records": profile.records,
+                "backpressure": profile.has_backpressure,
             });
         }
     }

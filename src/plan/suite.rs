@@ -21,29 +21,33 @@ const REFERENCE_TOPIC: &str = "chaos-reference";
 
 const ISOLATION: &str = "isolation";
 
-/// Extra broker properties for a hunt, which forms hundreds of groups.
-const TRIAL_PROPERTIES: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
-
 /// A trial can move the leaders during the first batches. If the second of them is written first,
 /// an idempotent producer retries the other one until its delivery timeout.
 const TRIAL_FEED_CONFIG: &str = r#", "max.in.flight.requests.per.connection" = 1"#;
 
-/// The cluster that the suite starts.
-const NODES: &str = r#"nodes = 3
-
-[cluster.config]
-"offsets.topic.num.partitions" = 3
-"transaction.state.log.num.partitions" = 3
+/// Of the cluster that the suite starts.
+const BROKER_PROPERTIES: &str = r#""transaction.state.log.num.partitions" = 3
 # Leaders move only when a step moves them.
 "auto.leader.rebalance.enable" = false
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
 opts = "-XX:TieredStopAtLevel=1"
+"group.initial.rebalance.delay.ms" = 0
 "#;
 
 /// Topics that brokers create must survive the suite's faults.
 const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
 "default.replication.factor" = 3
 "#;
+
+/// One broker then coordinates all groups, and `isolation` can choose another.
+const SUITE_OFFSETS_PARTITIONS: u32 = 1;
+
+/// A hunt forms hundreds of groups.
+const TRIAL_OFFSETS_PARTITIONS: u32 = 3;
+
+/// Every broker leads some partitions of a topic that it creates. A key's partition there does not
+/// follow from its partition among the 6 of the input.
+const CREATED_PARTITIONS: &str = "\"num.partitions\" = 7\n";
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
@@ -56,6 +60,8 @@ pub(crate) struct Options<'a> {
     pub(crate) tables: &'a str,
     /// Enables automatic topic creation on the brokers.
     pub(crate) creates_topics: bool,
+    /// Client bugs fail the suite even if they do no harm.
+    pub(crate) is_strict: bool,
     /// The `--apps` file.
     pub(crate) apps: Option<AppsFile<'a>>,
     /// The command of the application `app`; may be empty.
@@ -286,17 +292,13 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
         .kafka
         .map(|version| format!("kafka = {}\n", quoted(version)))
         .unwrap_or_default();
-    let nodes = if options.existing.is_some() {
-        ""
-    } else {
-        NODES
-    };
-    let creation = if options.creates_topics {
-        AUTO_CREATION
+    let cluster = cluster_keys(options);
+    let checks = if options.is_strict {
+        "checks = \"strict\"\n"
     } else {
         ""
     };
-    let (identity, trial_properties, phases) = match options.trial {
+    let (identity, phases) = match options.trial {
         Some(TrialPlan {
             about,
             namespace,
@@ -306,18 +308,13 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
             let namespace = namespace
                 .map(|prefix| format!("namespace = {}\n", quoted(prefix)))
                 .unwrap_or_default();
-            let properties = if options.existing.is_some() {
-                ""
-            } else {
-                TRIAL_PROPERTIES
-            };
+
             (
                 format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)),
-                properties,
                 phases.to_owned(),
             )
         }
-        None => (SUITE_IDENTITY.to_owned(), "", suite_phases(options.faults)),
+        None => (SUITE_IDENTITY.to_owned(), suite_phases(options.faults)),
     };
     let directory = match options.directory {
         "" => String::new(),
@@ -326,10 +323,9 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let mut text = format!(
         r#"{identity}{directory}seed = {seed}
 outage-threshold = "1s"
-checks = "strict"
-
+{checks}
 [cluster]
-{kafka}{nodes}{trial_properties}{creation}
+{kafka}{cluster}
 {phases}"#
     );
     let brokers = options
@@ -380,6 +376,11 @@ checks = "strict"
     } else {
         ""
     };
+    let backpressure = if options.trial.is_none() {
+        "backpressure = \"apps\"\n"
+    } else {
+        ""
+    };
     let binary = distinct(
         options
             .feeds
@@ -389,6 +390,7 @@ checks = "strict"
     );
     if !binary.is_empty() {
         text += &producers("feed", &binary, KEYS, feed_config);
+        text += backpressure;
     }
     for (number, (topic, (key, path))) in options
         .feeds
@@ -413,8 +415,35 @@ checks = "strict"
             &format!("{key} = {}{keys}", quoted(path)),
             feed_config,
         );
+        text += backpressure;
     }
     text + "\n"
+}
+
+fn cluster_keys(options: Options<'_>) -> String {
+    if options.existing.is_some() {
+        return String::new();
+    }
+    let offsets = if options.trial.is_some() {
+        TRIAL_OFFSETS_PARTITIONS
+    } else {
+        SUITE_OFFSETS_PARTITIONS
+    };
+    let mut keys = format!(
+        "nodes = 3\n\n[cluster.config]\n\"offsets.topic.num.partitions\" = {offsets}\n{BROKER_PROPERTIES}"
+    );
+    // Without a name for its output, a fed command must be able to create one.
+    let lacks_output = !options.feeds.is_empty()
+        && options.topics.is_empty()
+        && options.flow_topics.is_empty()
+        && options.apps.is_none();
+    if options.creates_topics || (lacks_output && options.trial.is_none()) {
+        keys += AUTO_CREATION;
+        if options.trial.is_none() {
+            keys += CREATED_PARTITIONS;
+        }
+    }
+    keys
 }
 
 fn suite_phases(words: &[String]) -> String {
@@ -422,8 +451,8 @@ fn suite_phases(words: &[String]) -> String {
     let ends_with_addresses = selected(words)
         .iter()
         .any(|fault| fault.name == "addresses");
-    let recovery = if ends_with_addresses { "30s" } else { "10s" };
-    format!("[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"{recovery}\"\n")
+    let recovery = if ends_with_addresses { "30s" } else { "5s" };
+    format!("[phases]\nwarmup = \"8s\"\nsteady = \"10s\"\nrecovery = \"{recovery}\"\n")
 }
 
 /// A `[[topic]]` table for the suite's own cluster, whose leaders are shifted by the topic's
@@ -575,11 +604,13 @@ mod tests {
             labels.dedup();
             labels.join(" ")
         };
-        let cluster = "restart kill pause election black-hole drop-ack error isolation addresses";
+        let cluster = "restart kill pause election black-hole drop-ack error isolation";
         assert_eq!(labels(&["cluster"], ""), cluster);
         assert_eq!(
             labels(&[], ""),
-            format!("app-restart app-kill error-kill app-scale group-coord txn-coord {cluster}")
+            format!(
+                "app-restart app-kill error-kill reject app-scale group-coord txn-coord {cluster}"
+            )
         );
         assert_eq!(labels(&["pause", "app-kill"], ""), "app-kill pause");
         assert_eq!(labels(&["pause", "app"], "kind = 'job'"), "pause");
@@ -632,16 +663,15 @@ mod tests {
             .as_array()
             .unwrap()
             .iter()
-            .filter(|step| step["label"].as_str() == Some(fault))
+            .filter(|step| step.get("label").and_then(toml::Value::as_str) == Some(fault))
             .cloned()
             .collect()
     }
 
     #[test]
-    fn every_fault_but_the_last_waits_for_the_applications() {
+    fn every_fault_waits_for_the_applications() {
         let plan = flow_plan(&[]).unwrap();
-        let faults = selected(&[]);
-        for fault in &faults[..faults.len() - 1] {
+        for fault in selected(&[]) {
             let steps = steps_of(&plan, fault.name);
             let waits = steps.iter().rev().map_while(|step| step.get("wait"));
             let recoveries =
@@ -659,21 +689,31 @@ mod tests {
     }
 
     #[test]
-    fn a_writer_is_killed_before_its_writes_are_accepted_again() {
+    fn every_service_is_killed_before_its_requests_are_served_again() {
         let plan = flow_plan(&["error-kill"]).unwrap();
         let actions = Vec::from_iter(plan.steps.iter().map(|step| step.operation.action()));
         assert_eq!(
-            actions[..4],
+            actions[..8],
             [
+                "wait apps-committed",
                 "protocol Produce NOT_ENOUGH_REPLICAS",
+                "wait apps-met",
                 "wait 7s",
+                "protocol delay OffsetCommit by 2s",
+                "wait apps-met",
                 "restart (kill, down 1s)",
                 "protocol none"
             ]
         );
-        for step in steps_of(&plan, "error-kill") {
-            assert_eq!(step["if"].as_str(), Some("writes(app)"));
-        }
+        let steps = steps_of(&plan, "error-kill");
+        let conditions = steps[..7]
+            .iter()
+            .map(|step| step.get("if").and_then(toml::Value::as_str));
+        let [writes, reads] = ["writes(app)", "only-reads(app)"].map(Some);
+        assert_eq!(
+            Vec::from_iter(conditions),
+            [writes, writes, writes, reads, reads, None, None]
+        );
     }
 
     #[test]
@@ -681,7 +721,7 @@ mod tests {
         let plan = flow_plan(&["isolation"]).unwrap();
         assert_eq!(
             steps_of(&plan, "isolation")[0]["link"]["from"].as_str(),
-            Some("leader-of(invoices/0)")
+            Some("leader-of(invoices)")
         );
         let written: toml::Table = plan.source.text.parse().unwrap();
         let leader = |name: &str, partition: usize| {

@@ -26,6 +26,34 @@ const RECOVERED_OR_HUNG: &str =
 
 const REJECT_WRITES: &str = r#"fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS""#;
 
+/// How long a fault waits for an application to meet it.
+const HOLD: &str = r#"hold = "35s""#;
+const MET: &str = r#"wait = { for = "apps-met", within = "35s", unmet = "continue" }"#;
+
+/// Without a committed offset, a restarted consumer goes where `auto.offset.reset` says. Kafka
+/// Streams commits every 30 s.
+const COMMITTED: &str = r#"wait = { for = "apps-committed", within = "40s", unmet = "continue" }"#;
+
+/// An application that the fault did not apply to fails no step.
+const ACCEPT_REQUESTS: &str = r#"protocol = { fault = "none", unchanged = "continue" }"#;
+
+fn held(fault: &str) -> String {
+    format!("{HOLD}\n{fault}")
+}
+
+/// Follows a restart of applications with their recovery.
+fn settled(actions: Vec<String>) -> Vec<String> {
+    [actions, vec![wait(6), RECOVERED.to_owned(), wait(2)]].concat()
+}
+
+/// A fault may have ended the instance. A failed step would leave that fault in force until the end of the run.
+fn restart_instance(app: &AppSpec, instance: u32, how: &str) -> String {
+    format!(
+        r#"restart = {{ member = "{}/{instance}", how = "{how}", down = "1s", unchanged = "continue" }}"#,
+        app.name
+    )
+}
+
 fn wait(seconds: u32) -> String {
     format!(r#"wait = {{ for = "{seconds}s" }}"#)
 }
@@ -33,7 +61,7 @@ fn wait(seconds: u32) -> String {
 /// Follows `actions` with the applications' recovery. A stall has `seconds` to appear, and the last
 /// wait lets a backlog drain.
 fn then_recover(mut actions: Vec<String>, seconds: u32) -> Vec<String> {
-    actions.extend([wait(seconds), RECOVERED_OR_HUNG.to_owned(), wait(3)]);
+    actions.extend([wait(seconds), RECOVERED_OR_HUNG.to_owned(), wait(2)]);
     actions
 }
 
@@ -53,36 +81,60 @@ fn only_if(usage: &str, any_of: &[&AppSpec], actions: &[String]) -> Vec<String> 
         .collect()
 }
 
-/// Kills each service that writes while its writes are rejected. One that commits its input before
-/// its output is acknowledged loses records.
+/// Kills each service while its output is not safe yet. One that commits its input first loses records.
 fn kill_during_errors(services: &[&AppSpec]) -> Vec<String> {
+    if services.is_empty() {
+        return Vec::new();
+    }
     // The wait is longer than the usual interval of automatic commits, which is 5 s.
     let mut actions = only_if(
         "writes",
         services,
-        &[format!("protocol = {{ {REJECT_WRITES} }}"), wait(7)],
+        &[
+            format!("protocol = {{ {REJECT_WRITES} }}"),
+            MET.to_owned(),
+            wait(7),
+        ],
     );
     for app in services {
-        // The errors may have crashed it. A failed step would leave them in force until the end of
-        // the run.
-        let kill = format!(
-            r#"restart = {{ member = "{}/0", how = "kill", down = "1s", unchanged = "continue" }}"#,
+        // What a reader does with a record is not on the wire. It is killed when the broker has
+        // taken a commit, and before it learns that.
+        let delay = format!(
+            r#"protocol = {{ fault = "delay", group = "{}", api = "OffsetCommit", delay = "2s" }}"#,
             app.name
         );
-        actions.extend(only_if("writes", &[app], &[kill]));
+        actions.extend(only_if("only-reads", &[app], &[delay, MET.to_owned()]));
+        actions.push(restart_instance(app, 0, "kill"));
     }
-    let accept_writes = r#"protocol = { fault = "none" }"#.to_owned();
-    actions.extend(only_if(
-        "writes",
-        services,
-        &[accept_writes, wait(6), RECOVERED.to_owned(), wait(4)],
-    ));
+    actions.push(ACCEPT_REQUESTS.to_owned());
+    settled(actions)
+}
+
+/// One that ignores the error commits its input, at the latest when it is stopped.
+fn reject_for_good(services: &[&AppSpec]) -> Vec<String> {
+    let mut actions = Vec::new();
+    for app in services {
+        let reject = format!(
+            r#"protocol = {{ fault = "reject", group = "{}", times = 3 }}"#,
+            app.name
+        );
+        actions.extend(only_if("writes", &[app], &[reject]));
+    }
+    actions.extend(only_if("writes", services, &[MET.to_owned()]));
+    actions.extend(only_if("was-rejected", services, &[wait(6)]));
+    actions.extend(only_if("writes", services, &[ACCEPT_REQUESTS.to_owned()]));
+    for app in services {
+        let restarts =
+            Vec::from_iter((0..app.count).map(|instance| restart_instance(app, instance, "stop")));
+        actions.extend(only_if("was-rejected", &[app], &restarts));
+    }
+    actions.extend(only_if("was-rejected", services, &settled(Vec::new())));
     actions
 }
 
 /// The steps follow each other without fixed times.
 pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
-    let mut text = String::new();
+    let mut text = format!("\n[[step]]\nat = \"0s\"\n{COMMITTED}\n");
     for SuiteFault { name, .. } in faults {
         text.extend(
             actions(name, targets)
@@ -102,11 +154,13 @@ fn actions(
         apps,
     }: Targets<'_>,
 ) -> Vec<String> {
-    let then = |action: String, seconds| then_recover(vec![action], seconds);
+    let then = |fault: String, seconds| then_recover(vec![held(&fault)], seconds);
     let restart = |broker: &str, how, down| {
         then_recover(
             vec![
-                format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#),
+                held(&format!(
+                    r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#
+                )),
                 ISR_FULL.to_owned(),
             ],
             2,
@@ -116,8 +170,7 @@ fn actions(
     let services = || apps.iter().filter(|app| app.count > 0 && !app.is_job);
     let started: Vec<&AppSpec> = apps.iter().filter(|app| app.count > 0).collect();
     let protocol = |name: &str, keys: &str| format!(r#"protocol = {{ fault = "{name}"{keys} }}"#);
-    let settled =
-        |actions: Vec<String>| [actions, vec![wait(6), RECOVERED.to_owned(), wait(4)]].concat();
+
     // Naming each application makes the plan's check reject one to which the fault does not apply.
     let for_each_app = |keys: &str| {
         Vec::from_iter(
@@ -177,7 +230,16 @@ fn actions(
         "pause" => {
             let [pause, unpause] =
                 ["pause", "unpause"].map(|action| format!("{action} = {{ broker = {third} }}"));
-            then_recover(vec![pause, wait(15), unpause, ISR_FULL.to_owned()], 2)
+            then_recover(
+                vec![
+                    pause,
+                    MET.to_owned(),
+                    wait(15),
+                    unpause,
+                    ISR_FULL.to_owned(),
+                ],
+                2,
+            )
         }
         "election" => {
             let elect = |topic: &String| {
@@ -186,7 +248,10 @@ fn actions(
                     toml::Value::from(&**topic)
                 )
             };
-            then_recover(topics.iter().map(elect).collect(), 4)
+            then_recover(
+                topics.iter().map(elect).chain([MET.to_owned()]).collect(),
+                4,
+            )
         }
         "black-hole" => then(
             format!(
@@ -194,8 +259,16 @@ fn actions(
             ),
             4,
         ),
-        "drop-ack" => then(
-            r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(),
+        // A share alone could miss an application that writes rarely.
+        "drop-ack" => then_recover(
+            vec![
+                protocol(fault, ", times = 1"),
+                MET.to_owned(),
+                protocol(
+                    fault,
+                    r#", share = 0.1, for = "8s", unchanged = "continue""#,
+                ),
+            ],
             4,
         ),
         "error" => then(
@@ -203,13 +276,14 @@ fn actions(
             4,
         ),
         "error-kill" => kill_during_errors(&Vec::from_iter(services())),
+        "reject" => reject_for_good(&Vec::from_iter(services())),
         "isolation" => {
             // Long enough for a new leader even if the isolated node is the active controller,
             // whose successor first waits a whole session.
             let isolate = format!(
-                r#"link = {{ from = "leader-of({output}/0)", to = "all", fault = "black-hole", for = "20s" }}"#
+                r#"link = {{ from = "leader-of({output})", to = "all", fault = "black-hole", for = "20s" }}"#
             );
-            then_recover(vec![isolate, ISR_FULL.to_owned()], 2)
+            then_recover(vec![held(&isolate), ISR_FULL.to_owned()], 2)
         }
         "addresses" => vec![r#"protocol = { fault = "new-addresses" }"#.to_owned()],
         "app-restart" | "app-kill" if services().next().is_some() => {
@@ -220,10 +294,12 @@ fn actions(
                     app.name
                 )
             };
-            services()
-                .map(restart)
-                .chain([wait(6), RECOVERED.to_owned(), wait(4)])
-                .collect()
+            settled(
+                [MET.to_owned()]
+                    .into_iter()
+                    .chain(services().map(restart))
+                    .collect(),
+            )
         }
         "app-scale" => {
             // A fixed port serves one instance.

@@ -6,6 +6,8 @@
 mod counts;
 mod progress;
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
@@ -34,6 +36,12 @@ pub(crate) fn app_of_reader(group: &str) -> Option<&str> {
 /// The application or group that a recorded group belongs to.
 pub(crate) fn owner_of(group: &str) -> &str {
     app_of_reader(group).unwrap_or(group)
+}
+
+/// Whether writing is a part of an application's work. What it reads back is its own state, such as
+/// a changelog or a retry topic, unless it reads nothing else.
+pub(crate) fn is_writer(inputs: &BTreeSet<TopicName>, outputs: &BTreeSet<TopicName>) -> bool {
+    !outputs.is_subset(inputs) || (!outputs.is_empty() && inputs.is_subset(outputs))
 }
 
 /// An observation of one application.
@@ -123,6 +131,8 @@ pub(crate) enum AppEvent {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<i16>,
     },
+    /// The fault `reject` has hit an output. The processes that run now may stop working, or exit.
+    RejectedForGood,
     /// The fetch position or the committed offset has changed.
     Offsets {
         partition: TopicPartition,

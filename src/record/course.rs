@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::effects::{CommandResult, FlowResult};
+use super::effects::{CommandResult, FlowResult, SkippedRecords, UncheckedInputs};
 use super::event::Event;
 use super::evidence::Evidence;
 use super::load_test::LoadEvent;
@@ -56,6 +56,12 @@ pub(crate) enum RunEvent {
     Flow(Box<FlowResult>),
     /// The same, for a check or a helper.
     Command(CommandResult),
+    UncheckedInputs(UncheckedInputs),
+    SkippedRecords(SkippedRecords),
+    /// The share of this machine's CPU time that was in use during the load.
+    MachineBusy {
+        percent: u64,
+    },
     Load(LoadEvent),
     /// A request of one of the user's programs was denied, or a service that it depends on has
     /// exited.

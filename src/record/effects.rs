@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::TopicName;
+use crate::ids::{TopicName, TopicPartition};
 use crate::masking::Masked;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +22,9 @@ pub(crate) struct FlowResult {
     /// It has no condition, and the plan has no rule that could lose inputs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_be_filter: bool,
+    /// The plan does not declare it: the IDs of the inputs before the first fault show it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_inferred: bool,
     #[serde(flatten)]
     pub(crate) outcome: FlowOutcome,
     pub(crate) took_ms: u64,
@@ -38,6 +41,48 @@ pub(crate) struct FlowOutcome {
     /// The time of the first input that was still unread. Runs before 2.0.0 have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unread_from_ms: Option<i64>,
+    /// The time of the last input from before the application's first offset. Runs before 3.0.0 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) before_start_until_ms: Option<i64>,
+}
+
+/// The records of a topic that an application reads, and that no flow covers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct UncheckedInputs {
+    pub(crate) app: String,
+    pub(crate) topic: TopicName,
+    pub(crate) records: u64,
+    /// Those at or after its committed offset.
+    pub(crate) waiting: u64,
+}
+
+/// The records among offsets that an application never fetched. Markers, aborted records and
+/// compacted ones have offsets too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SkippedRecords {
+    pub(crate) app: String,
+    pub(crate) partition: TopicPartition,
+    /// The offset from which it went on.
+    pub(crate) to: i64,
+    pub(crate) records: u64,
+    /// The range was read to its end.
+    pub(crate) is_complete: bool,
+}
+
+/// The event at which missing inputs were lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct LossEvent {
+    pub(crate) event: LossEventKind,
+    pub(crate) at_ms: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum LossEventKind {
+    /// They are the last inputs that were committed when a process ended.
+    Exit,
+    /// The last attempt to write their outputs got an error.
+    Rejection,
 }
 
 /// The topics that one application reads and writes.
@@ -85,12 +130,12 @@ pub(crate) struct FlowCounts {
     /// Inputs with too many outputs, and those surplus outputs.
     pub(crate) duplicated: Option<u64>,
     pub(crate) surplus_outputs: Option<u64>,
-    /// Inputs with a dead letter and no output.
+    /// Inputs with a dead letter and no output. In an inferred flow, any other output counts as one.
     pub(crate) dead_lettered: Option<u64>,
     pub(crate) out_of_order: Option<u64>,
     /// Outputs that belong to no input.
     pub(crate) without_input: Option<u64>,
-    /// Inputs without an output that were still unread: lag.
+    /// Inputs without an output that still waited, in the input or in a topic such as a retry topic.
     pub(crate) unread: Option<u64>,
     /// Inputs without an output that can be either missing or lag.
     pub(crate) unconfirmed: Option<u64>,
@@ -139,6 +184,9 @@ pub(crate) struct FlowFinding {
     /// time of their own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) repeated_ms: Option<i64>,
+    /// `None` if nothing on the wire shows it, and in runs before 3.0.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lost_at: Option<LossEvent>,
     pub(crate) examples: Vec<Example>,
 }
 

@@ -231,7 +231,10 @@ fn commands(findings: &Findings) -> impl Iterator<Item = HeadlineRow> {
 }
 
 fn app(app: &App, findings: &Findings) -> Vec<HeadlineRow> {
-    let (text, is_damaged) = apps::sentence(app, &findings.problems);
+    let Some(account) = findings.account(&app.name) else {
+        return Vec::new();
+    };
+    let (text, is_damaged) = apps::sentence(app, account);
     let has_failed = app
         .work
         .as_ref()

@@ -86,15 +86,35 @@ pub(in crate::report) fn connective(verdict: Verdict) -> &'static str {
     }
 }
 
-/// What a PASS does not cover, because the plan has ruled out the audit. It ends the first line.
+/// What a PASS does not cover, because no flow checks an input or the plan has ruled out the audit.
+/// It ends the first line.
 pub(crate) fn unchecked_losses(findings: &Findings) -> Option<String> {
     match &findings.unaudited[..] {
         _ if findings.verdict != Verdict::Pass => None,
-        [] => None,
+        [] => {
+            without_flow(findings.accounts.iter().filter_map(|account| {
+                Some((account.client.as_str(), account.to_check.as_deref()?))
+            }))
+        }
         all if all.len() == findings.groups.len() => Some("losses were not checked".to_owned()),
         some => Some(format!(
             "losses of `{}` were not checked",
             joined(some, "` and `")
+        )),
+    }
+}
+
+/// From the applications with unchecked inputs, and the option that checks those of each.
+pub(in crate::report) fn without_flow<'a>(
+    apps: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Option<String> {
+    match Vec::from_iter(apps)[..] {
+        [] => None,
+        [(app, option)] => Some(format!("losses of `{app}` were not checked: add {option}")),
+        ref several => Some(format!(
+            "losses of {} applications were not checked: add flows, such as {}",
+            several.len(),
+            several[0].1
         )),
     }
 }

@@ -281,10 +281,9 @@ impl Summary<'_> {
     fn markdown(self, problems: &[Problem]) -> Paragraphs {
         let (rest, is_first_stated) = self.first_line();
         let mut paragraphs = vec![vec![format!(
-            "## {}: {}{}",
+            "## {}: {}",
             escape(self.name()),
-            self.findings.verdict.word(),
-            escape(&rest)
+            escape(&format!("{}{rest}", self.findings.verdict.word()))
         )]];
         let by_setting = by_setting::table(self.findings).table;
         let columns = by_setting.used_columns();

@@ -39,7 +39,7 @@ static KEYS: Table = arguments(
 );
 const FOOTPRINT: Footprint = Footprint::OWN.needs(&[(ApiKey::DeleteRecords, 0), TOPIC_IDS]);
 
-pub(super) static KIND: Definition = define(
+pub(crate) static KIND: Definition = define(
     &KEYS,
     Effect::AdminChange,
     FOOTPRINT,

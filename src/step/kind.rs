@@ -93,13 +93,22 @@ pub(super) const IF: Key = key(
     "if",
     Kind::Text {
         what: "a condition",
-        pattern: r"^(uses-group|subscribes|uses-transactions|writes)\(.+\)$",
+        pattern: r"^(uses-group|subscribes|uses-transactions|writes|only-reads|was-rejected)\(.+\)$",
     },
     Optional,
     "if = \"uses-group(service)\"",
     "Skips the step unless the wire has shown this of an application: uses-group(APP), \
-     subscribes(APP), uses-transactions(APP) or writes(APP). With several names, separated by \
-     commas, one is enough.",
+     subscribes(APP), uses-transactions(APP), writes(APP), only-reads(APP) or was-rejected(APP). \
+     With several names, separated by commas, one is enough.",
+);
+
+pub(super) const HOLD: Key = key(
+    "hold",
+    Kind::Duration,
+    Optional,
+    "hold = \"30s\"",
+    "Keeps the fault in force until every application has met it, for at most this long. Its \
+     `for` or `down` begins then.",
 );
 
 /// Generates `KINDS` and the grammar of `[[step]]` from the list of definitions.
@@ -112,7 +121,7 @@ macro_rules! table {
             name: "a step",
             id: "step",
             about: "A step consists of `at` and exactly one action.",
-            keys: &[kind::AT, kind::LABEL, kind::IF, $($definition.key(),)*],
+            keys: &[kind::AT, kind::LABEL, kind::IF, kind::HOLD, $($definition.key(),)*],
             choices: &[OneOf { keys: &[$($definition.key().name,)*], required: true }],
         };
     };

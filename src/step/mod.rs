@@ -9,7 +9,7 @@ pub(crate) mod add_broker;
 pub(crate) mod add_partitions;
 pub(crate) mod config;
 pub(crate) mod create_topic;
-mod delete_records;
+pub(crate) mod delete_records;
 pub(crate) mod delete_topic;
 pub(crate) mod elect_leaders;
 mod feature;

@@ -132,7 +132,13 @@ pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation
     // leave two down.
     let rejoined = matches!(
         then,
-        Some(Condition::ClientsRecovered | Condition::AppsRecovered(_) | Condition::GroupsStable)
+        Some(
+            Condition::ClientsRecovered
+                | Condition::AppsRecovered(_)
+                | Condition::AppsCommitted(_)
+                | Condition::AppsMet(_)
+                | Condition::GroupsStable
+        )
     )
     .then_some(Condition::IsrFull);
     rejoined

@@ -1,15 +1,17 @@
 //! `[[step]]`: reads steps in execution order, checking each against the state that the earlier
 //! ones leave.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::scene::Scene;
+use super::{restart, wait};
 use crate::cluster::runtime::Capability;
 use crate::fault::operation::{Operation, TimedStep};
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::model::{Estimate, StepDuration, Usage};
+use crate::model::{Condition, Estimate, StepDuration, Usage};
 use crate::ordering::Order;
 use crate::step::KINDS;
 
@@ -48,7 +50,10 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.client_links.forget_all();
         return None;
     };
-    let operation = (definition.read)(&arguments, scene)?;
+    let mut operation = (definition.read)(&arguments, scene)?;
+    if step.has("hold") {
+        operation = held(operation, step, &arguments, scene)?;
+    }
     if operation.needs.is_some_and(Capability::requires_kraft) {
         let name = definition.kind().name;
         scene.require_kraft(
@@ -64,6 +69,49 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(Operation {
         label,
         only_if: step.text("if").and_then(|text| usage(&text, scene)),
+        ..operation
+    })
+}
+
+fn held(
+    operation: Operation,
+    step: &Fields<'_>,
+    arguments: &Fields<'_>,
+    scene: &Scene<'_>,
+) -> Option<Operation> {
+    let span = step.key_span("hold");
+    if scene.members.apps.is_empty() {
+        return scene.reject(
+            span,
+            "`hold` requires an application, but the plan has none",
+            "add `[[apps]]`, or remove this key",
+        );
+    }
+    let within = step.duration("hold")?;
+    let apps = scene.members.apps.iter().cloned().collect();
+    let wait = wait::for_apps_or_continue(Condition::AppsMet(apps), within);
+    let has_duration = arguments.has("for") || operation.kind == restart::KIND.kind();
+    let Some(work) = operation.work.held(&wait).filter(|_| has_duration) else {
+        return scene.reject(
+            span,
+            "`hold` applies only to a `restart`, and to a fault with `for`",
+            "remove this key, or add a `wait` for \"apps-met\" before the repair",
+        );
+    };
+    let length = Arc::clone(&operation.length);
+    let held = Estimate::between(Duration::ZERO, within);
+    Some(Operation {
+        work,
+        length: Arc::new(move |brokers| {
+            let StepDuration {
+                acknowledged,
+                observed,
+            } = length(brokers);
+            StepDuration {
+                acknowledged: acknowledged + held,
+                observed: observed + held,
+            }
+        }),
         ..operation
     })
 }

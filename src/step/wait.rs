@@ -27,8 +27,8 @@ static KEYS: Table = arguments(
             CONDITION,
             Required,
             "for = \"isr-full\"",
-            "isr-full, caught-up, clients-recovered, apps-recovered, groups-stable, \
-             leader-of(TOPIC/PARTITION), or a duration.",
+            "isr-full, caught-up, clients-recovered, apps-recovered, apps-committed, apps-met, \
+             groups-stable, leader-of(TOPIC/PARTITION), or a duration.",
         ),
         key(
             "is",
@@ -45,7 +45,7 @@ static KEYS: Table = arguments(
             },
             Default("fail"),
             "unmet = \"continue\"",
-            "What the run does if `apps-recovered` is not met in time.",
+            "What the run does if a condition on applications is not met in time.",
         ),
     ],
     &[],
@@ -61,12 +61,16 @@ pub(super) static KIND: Definition = define(
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 const APPS_RECOVERED: &str = "apps-recovered";
+const APPS_COMMITTED: &str = "apps-committed";
+const APPS_MET: &str = "apps-met";
 const GROUPS_STABLE: &str = "groups-stable";
-const CONDITIONS: [&str; 6] = [
+const CONDITIONS: [&str; 8] = [
     "isr-full",
     "caught-up",
     CLIENTS_RECOVERED,
     APPS_RECOVERED,
+    APPS_COMMITTED,
+    APPS_MET,
     GROUPS_STABLE,
     "leader-of(TOPIC/PARTITION)",
 ];
@@ -77,6 +81,9 @@ const EXPECTED: Duration = Duration::from_secs(5);
 /// The poll interval. It is longer than for confirming a step, because a wait may last a minute and
 /// each poll fetches all metadata from every broker.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The next step may have to hit an application while it still has the same work.
+const APP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
@@ -109,15 +116,15 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         within = Some(time);
     }
     let within = within?;
-    let mut wait = operation(&until, within);
-    if let Condition::AppsRecovered(apps) = until {
-        if arguments.choice("unmet") == Some("continue") {
-            wait.work = Work::Call(Call::new(wait_for_apps_or_continue, (apps, within)));
-        }
-    } else {
-        reject("unmet", "`unmet` applies only to apps-recovered");
+    if until.apps_mut().is_none() {
+        reject(
+            "unmet",
+            "`unmet` applies only to apps-recovered, apps-committed and apps-met",
+        );
+    } else if arguments.choice("unmet") == Some("continue") {
+        return Some(for_apps_or_continue(until, within));
     }
-    Some(wait)
+    Some(operation(&until, within))
 }
 
 /// A condition or a duration under `key`.
@@ -150,15 +157,18 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
             );
             return Some(Condition::GroupsStable);
         }
-        APPS_RECOVERED => {
+        APPS_RECOVERED | APPS_COMMITTED | APPS_MET => {
             require(
                 !scene.members.apps.is_empty(),
                 "an application",
                 "add `[[apps]]`, or wait for \"clients-recovered\"",
             );
-            return Some(Condition::AppsRecovered(
-                scene.members.apps.iter().cloned().collect(),
-            ));
+            let apps = scene.members.apps.iter().cloned().collect();
+            return Some(match text.value {
+                APPS_RECOVERED => Condition::AppsRecovered(apps),
+                APPS_COMMITTED => Condition::AppsCommitted(apps),
+                _ => Condition::AppsMet(apps),
+            });
         }
         CLIENTS_RECOVERED => {
             require(
@@ -207,6 +217,15 @@ pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
     .takes(StepDuration::both(estimate(until, EXPECTED, within)))
 }
 
+/// A wait for a condition on applications, with `unmet = "continue"`.
+pub(super) fn for_apps_or_continue(until: Condition, within: Duration) -> Operation {
+    let wait = operation(&until, within);
+    Operation {
+        work: Work::Call(Call::new(wait_for_apps_or_continue, (until, within))),
+        ..wait
+    }
+}
+
 pub(super) fn describe(until: &Condition, within: Duration) -> String {
     if until.time().is_some() {
         until.to_string()
@@ -226,6 +245,10 @@ pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) 
 /// A wait is acknowledged and confirmed at the same moment: when its condition holds.
 async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
     step.request();
+    // A broker joins the ISRs only after its start, which has a time limit of its own.
+    if matches!(until, Condition::IsrFull) {
+        step.await_starting_nodes().await;
+    }
     let held = wait_for(&step, &until, within).await;
     let (at, detail) = held.map_err(|why| {
         Outcome::Failed(format!(
@@ -236,11 +259,10 @@ async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confi
     Ok((at, detail))
 }
 
-/// `apps-recovered` with `unmet = "continue"`. An application that hangs delays one such wait, not
-/// every later one.
+/// An application that hangs delays one such wait, not every later one.
 async fn wait_for_apps_or_continue(
     step: Attempt,
-    (mut apps, within): (Vec<String>, Duration),
+    (mut until, within): (Condition, Duration),
 ) -> Confirmed {
     step.request();
     let Injector {
@@ -250,13 +272,19 @@ async fn wait_for_apps_or_continue(
         ..
     } = &step.injector;
     let is_stalled = |app: &String| ledger.service.of(app).stalled_pairs > 0;
-    hung_apps.remove_from(&mut apps, is_stalled);
-    let (at, detail) = match wait_for(&step, &Condition::AppsRecovered(apps.clone()), within).await
-    {
-        Ok(met) if hung_apps.is_empty() => met,
+    let mut apps = Vec::new();
+    if let Some(awaited) = until.apps_mut() {
+        hung_apps.remove_from(awaited, is_stalled);
+        apps.clone_from(awaited);
+    }
+    let is_of_recovery = matches!(until, Condition::AppsRecovered(_));
+    let (at, detail) = match wait_for(&step, &until, within).await {
+        Ok(met) if hung_apps.is_empty() || !is_of_recovery => met,
         Ok((at, _)) => (at, "no further application is stalled".to_owned()),
         Err(why) => {
-            hung_apps.add(apps.into_iter().filter(is_stalled));
+            if is_of_recovery {
+                hung_apps.add(apps.into_iter().filter(is_stalled));
+            }
             (
                 clock.now(),
                 format!("continuing after {}, although {why}", show_duration(within)),
@@ -297,6 +325,26 @@ async fn wait_for(
         Condition::Elapsed(span) => {
             tokio::time::sleep_until(injector.clock.instant_of(since + *span)).await;
             Ok((injector.clock.now(), String::new()))
+        }
+        Condition::AppsCommitted(apps) | Condition::AppsMet(apps) => {
+            let check = || {
+                for (name, app) in injector
+                    .members
+                    .groups
+                    .iter()
+                    .filter(|(name, _)| apps.contains(name))
+                {
+                    let held = match condition {
+                        Condition::AppsCommitted(_) => app.has_committed(),
+                        _ => app.has_met_fault(since),
+                    };
+                    held.map_err(|why| format!("`{name}` {why}"))?;
+                }
+                Ok(format!("{condition} holds"))
+            };
+            poller
+                .until(APP_POLL_INTERVAL, within, || async { check().into() })
+                .await
         }
         Condition::ClientsRecovered | Condition::AppsRecovered(_) | Condition::GroupsStable => {
             let check = || {

@@ -96,8 +96,7 @@ impl Fleet {
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
-        let reason =
-            "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
+        let reason = "workers run no Java clients, applications, [[consumers]], or groups behind the proxy or with `backpressure`";
         (!self.undivided.is_empty()).then(|| {
             format!(
                 "the coordinator runs `{}` itself: {reason}",

@@ -81,15 +81,11 @@ fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
     ] {
         let (folder, run) = replayed(recording);
         let all = run["damage"].as_array().unwrap();
-        assert_eq!(
-            [&all[0]["kind"], &all[0]["cause"]],
-            [kind, cause],
-            "{recording}"
-        );
+        let first = all.iter().find(|damage| damage["kind"] == kind).unwrap();
+        assert_eq!(first["cause"], cause, "{recording}");
         assert!(
-            incident(&run, &all[0]).starts_with(name),
-            "{recording}: {}",
-            all[0]
+            incident(&run, first).starts_with(name),
+            "{recording}: {first}"
         );
         for (kind, total) in [
             ("lost", "lost"),
@@ -123,7 +119,7 @@ fn each_cause_has_its_incident_and_a_fix_above_the_incidents() {
         }
         let page = std::fs::read_to_string(folder.path().join("report.html")).unwrap();
         let [setting, new_value] =
-            ["setting", "new_value"].map(|key| all[0]["advice"][0][key].as_str().unwrap());
+            ["setting", "new_value"].map(|key| first["advice"][0][key].as_str().unwrap());
         let fix = page.split("<dd class=\"fix\">").nth(1).unwrap();
         let starts = [
             format!("Set {setting}={new_value}"),

@@ -24,8 +24,16 @@ fn run(codes: &[&str], unmet: &[&str]) -> Value {
             .iter()
             .map(|text| json!({ "text": text, "met": false })),
     );
+    let lateness = if codes.contains(&STALLED) {
+        json!({ "stall_us": 2_000_000 })
+    } else if codes.contains(&LATE) {
+        json!({ "delay_us": 21_000 })
+    } else {
+        Value::Null
+    };
     json!({
         "reason_codes": codes,
+        "lateness": lateness,
         "expectations": expectations,
         "totals": zeros("failed indeterminate"),
         "audit": {
@@ -83,11 +91,7 @@ fn a_run_is_repeated_only_if_lateness_explains_every_reason() {
             &[],
             along_with("outcomes_missing"),
         ),
-        (
-            &[LATE, "expectation_not_measured"],
-            &[],
-            along_with("expectation_not_measured"),
-        ),
+        (&[LATE, "not_audited"], &[], along_with("not_audited")),
         (
             &[LATE, "a_code_of_the_future"],
             &[],
@@ -101,6 +105,21 @@ fn a_run_is_repeated_only_if_lateness_explains_every_reason() {
             "{codes:?} {unmet:?}"
         );
     }
+}
+
+#[test]
+fn lateness_explains_an_unknown_time_and_no_unknown_count() {
+    let with_unknown = |text: &str| {
+        let mut late = run(&[LATE], &[]);
+        late["reason_codes"] = json!(["expectation_not_measured"]);
+        late["expectations"] = json!([{ "text": text, "met": null }]);
+        judge(&late, &[])
+    };
+    assert_eq!(with_unknown("latency.p99 < 50 ms"), Lateness::OnlyProblem);
+    assert_eq!(
+        with_unknown("records.lost == 0"),
+        along_with("expectation_not_measured")
+    );
 }
 
 #[test]

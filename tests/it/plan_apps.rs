@@ -178,6 +178,17 @@ fn mistakes_get_an_error_with_a_hint() {
             "must be between",
         ),
         (step("fault = 'drop-ack', share = 0"), "greater than 0"),
+        (step("fault = 'new-addresses', times = 1"), "does not apply"),
+        (
+            step("fault = 'drop-ack'") + "hold = '5s'\n",
+            "`hold` applies only to",
+        ),
+        (
+            format!(
+                "{APP}[[producers]]\nname = 'p'\ntopics = ['orders']\nrate = 'max'\nbackpressure = 'apps'\n"
+            ),
+            "constant `rate`",
+        ),
         (
             step("fault = 'drop-ack', group = 'b'"),
             "`b` is not an application",

@@ -51,6 +51,9 @@ pub(crate) fn violations(folder: &Path, run_json: &str, summary: &str) -> Vec<St
         outputs.incident(incident);
     }
     outputs.failures();
+    for account in list(&run["accounts"]) {
+        outputs.account(account);
+    }
     outputs.problems();
     outputs.damage();
     outputs.applications();
@@ -171,6 +174,42 @@ impl Outputs<'_> {
                 is_in_force && number(&change["start_ms"]) <= start_ms + length_ms + NEAR_MS;
             self.require(is_near, "a change is far from the stall", change);
         }
+    }
+
+    /// Every record has exactly one state.
+    fn account(&mut self, account: &Value) {
+        let records = &account["records"];
+        if records.is_null() {
+            return;
+        }
+        let states = [
+            "processed",
+            "set_aside",
+            "waiting",
+            "failed",
+            "lost",
+            "not_checked",
+        ];
+        let sum: i64 = states
+            .iter()
+            .map(|state| records[state].as_i64().unwrap())
+            .sum();
+        self.require(records["total"] == sum, "the states do not add up", account);
+        let flows = list(&self.run["flows"])
+            .iter()
+            .filter(|flow| list(&flow["apps"]).contains(&account["client"]));
+        let inputs = flows.map(|flow| number(&flow["inputs"])).max();
+        self.require(
+            Some(sum) >= inputs,
+            "inputs of a flow have no state",
+            account,
+        );
+        let is_exact = account["lost"]["is_exact"] == true;
+        self.require(
+            !is_exact || number(&records["lost"]) <= number(&account["lost"]["at_least"]),
+            "lost records are not counted",
+            account,
+        );
     }
 
     fn failures(&mut self) {

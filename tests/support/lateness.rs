@@ -77,7 +77,7 @@ pub(crate) fn judge(run: &Value, provoked: &[&str]) -> Lateness {
         .iter()
         .map(|code| code.as_str().unwrap())
         .collect();
-    let has_stalled = codes.contains(&STALLED);
+    let has_stalled = run["lateness"]["stall_us"].is_u64();
     let mut unmet = run["expectations"]
         .as_array()
         .unwrap()
@@ -85,8 +85,20 @@ pub(crate) fn judge(run: &Value, provoked: &[&str]) -> Lateness {
         .filter(|expectation| expectation["met"] == false);
     let explains_expectations =
         unmet.all(|expectation| is_explained(expectation["text"].as_str().unwrap(), has_stalled));
+    let mut unknown = run["expectations"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|expectation| expectation["met"].is_null());
+    let explains_unknown =
+        unknown.all(|expectation| is_time(expectation["text"].as_str().unwrap()));
     let reasons = codes.iter().copied().filter(|code| {
-        !(is_lateness(code) || (*code == "expectation_not_met" && explains_expectations))
+        let is_explained = match *code {
+            "expectation_not_met" => explains_expectations,
+            "expectation_not_measured" => explains_unknown,
+            code => is_lateness(code),
+        };
+        !is_explained
     });
     let damage = DAMAGE
         .iter()
@@ -97,7 +109,7 @@ pub(crate) fn judge(run: &Value, provoked: &[&str]) -> Lateness {
         .filter(|name| !provoked.contains(name))
         .map(str::to_owned)
         .collect();
-    if !codes.iter().copied().any(is_lateness) {
+    if run["lateness"].is_null() {
         Lateness::OnTime
     } else if problems.is_empty() {
         Lateness::OnlyProblem
@@ -108,6 +120,11 @@ pub(crate) fn judge(run: &Value, provoked: &[&str]) -> Lateness {
 
 pub(crate) fn is_lateness(code: &str) -> bool {
     code == LATE || code == STALLED
+}
+
+fn is_time(expectation: &str) -> bool {
+    let mut metrics = RAISED_BY_LATENESS.iter().chain(&RAISED_BY_A_STALL);
+    metrics.any(|metric| expectation.starts_with(metric))
 }
 
 /// An expectation is `METRIC COMPARISON VALUE ...`. Lateness only raises a time, so it cannot

@@ -134,6 +134,45 @@ impl Views {
                 );
             }
         }
+        for account in list(&self.run["accounts"]) {
+            violations.extend(self.account_violations(account));
+        }
+        violations
+    }
+
+    fn account_violations(&self, account: &Value) -> Vec<String> {
+        let client = &account["client"];
+        let mut violations = Vec::new();
+        let apps = self
+            .scorecard
+            .iter()
+            .flat_map(|scorecard| list(&scorecard["apps"]));
+        for app in apps.filter(|app| app["name"] == *client) {
+            let Value::Number(lost) = &account["lost"]["at_least"] else {
+                panic!("{account}")
+            };
+            let is_unknown = lost.as_u64() == Some(0) && account["lost"]["is_exact"] == false;
+            // A scorecard takes no 0 from an unreliable run.
+            let is_left_out =
+                app["lost"].is_null() && lost.as_u64() == Some(0) && self.run["verdict"] != "PASS";
+            if !is_left_out && app["lost"].as_u64() != lost.as_u64().filter(|_| !is_unknown) {
+                violations.push(format!(
+                    "the scorecard has lost {} for {account}",
+                    app["lost"]
+                ));
+            }
+        }
+        if account["to_check"].is_string() && account["lost"]["at_least"] == 0 {
+            for (view, text) in [
+                ("the summary", &self.summary),
+                ("Markdown", &self.markdown),
+                ("the page", &self.page),
+            ] {
+                if !text.contains("not checked") {
+                    violations.push(format!("{view} does not say that {client} was not checked"));
+                }
+            }
+        }
         violations
     }
 }

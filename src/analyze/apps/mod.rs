@@ -5,10 +5,12 @@
 
 mod behaviour;
 mod commits;
+pub(crate) mod exposure;
 mod failure;
 mod hang;
 pub(crate) mod model;
 mod namespace;
+mod skips;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unsupported;
@@ -26,6 +28,7 @@ use self::model::{
 };
 use self::unsupported::UnsupportedRequest;
 use super::Analysis;
+use super::count::Count;
 use super::evidence::proof::Proof;
 use super::findings::Findings;
 use super::incident::model::Incident;
@@ -282,6 +285,7 @@ impl Apps {
             AppEvent::GroupResumed { group } => {
                 _ = app.replaced_group.take_if(|(former, _)| *former == group);
             }
+            AppEvent::RejectedForGood => app.was_rejected = true,
             AppEvent::SecondGroup => app.has_joined_several_groups = true,
             AppEvent::Undecided => app.is_undecided = true,
             AppEvent::OffsetHeld { partition, offset } => {
@@ -342,6 +346,8 @@ impl Apps {
                     what: Skip {
                         partition,
                         offsets: to.abs_diff(from),
+                        records: Count::UNKNOWN,
+                        is_planned: false,
                         to,
                         is_to_end,
                         is_reset,
@@ -576,6 +582,10 @@ impl Analysis {
         let complete = |known: &App| {
             let mut app = known.clone();
             let (stalls, longest_us) = self.stalls_of(&app.name, explainer, incidents);
+            app.outages_ms = stalls
+                .iter()
+                .map(|stall| millis(stall.segment.from_us)..millis(stall.segment.until_us))
+                .collect();
             let group = findings.groups.iter().find(|group| group.name == app.name);
             if app.is_process() {
                 (app.longest_outage_ms, app.failed) = (
@@ -657,6 +667,7 @@ impl Analysis {
                     app.bugs.push(event_bug.clone());
                 }
             }
+            self.count_skips(&mut app);
             if let Some(work) = &mut app.work {
                 work.stalls = behaviour::hangs(known, waits, &loops, |stall, from_us| {
                     self.outage_of(&known.name, stall, from_us)

@@ -6,8 +6,10 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use super::exposure::Exposure;
 pub(crate) use super::hang::AppHang;
 use super::unsupported::UnsupportedRequest;
+use crate::analyze::count::Count;
 use crate::analyze::explanation::model::{Advice, LogLines};
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::WholeOutages;
@@ -70,6 +72,9 @@ pub(crate) struct App {
     #[serde(skip)]
     pub(crate) waited_per_second: Option<f64>,
     pub(crate) incidents: Vec<AppImpact>,
+    /// In a suite: whether each fault has tested it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) faults: BTreeMap<&'static str, Exposure>,
     pub(crate) capped_versions: BTreeSet<Capped>,
     /// Why the proxy closed connections.
     pub(crate) protocol_errors: Vec<String>,
@@ -101,6 +106,11 @@ pub(crate) struct App {
     /// milliseconds.
     #[serde(skip)]
     pub(crate) early_commits: Vec<Range<i64>>,
+    #[serde(skip)]
+    pub(crate) outages_ms: Vec<Range<i64>>,
+    /// The fault `reject` has hit it.
+    #[serde(skip)]
+    pub(crate) was_rejected: bool,
     #[serde(skip)]
     pub(crate) has_lost_resolver: bool,
     /// The last reason why the proxy could not connect to a broker for it.
@@ -198,6 +208,10 @@ pub(crate) struct OpenTransaction {
 pub(crate) struct Skip {
     pub(crate) partition: TopicPartition,
     pub(crate) offsets: u64,
+    /// The records among them.
+    pub(crate) records: Count,
+    /// The plan has deleted them, which is no loss.
+    pub(crate) is_planned: bool,
     /// The offset from which it went on.
     pub(crate) to: i64,
     pub(crate) is_to_end: bool,
@@ -381,10 +395,25 @@ impl App {
             .sum()
     }
 
-    /// The offsets that it passed without fetching them. It can also skip records that it has
-    /// fetched.
-    pub(crate) fn skipped_on_wire(&self) -> u64 {
-        self.skips.iter().map(|skip| skip.what.offsets).sum()
+    /// What it passed over without fetching it, apart from what the plan had deleted. If it reports
+    /// what it reads, its audit has the records that the log still had.
+    pub(crate) fn harmful_skips(&self) -> impl Iterator<Item = &Skip> + Clone {
+        self.skips.iter().map(|skip| &skip.what).filter(|skip| {
+            !skip.is_planned && (skip.reason == SkipReason::Deleted || self.audit.skipped.is_none())
+        })
+    }
+
+    /// It can also skip records that it has fetched.
+    pub(crate) fn skipped_on_wire(&self) -> Count {
+        self.harmful_skips().map(|skip| skip.records).sum()
+    }
+
+    /// The skipped records that a topic still has.
+    pub(crate) fn skipped_in_log(&self, topic: &TopicName) -> u64 {
+        let skips = self
+            .harmful_skips()
+            .filter(|skip| skip.partition.topic == *topic && skip.reason != SkipReason::Deleted);
+        skips.map(|skip| skip.records.at_least).sum()
     }
 
     pub(crate) fn writes(&self) -> bool {

@@ -38,6 +38,7 @@ fn started() -> Sample {
 
 fn flow(duplicated: u64) -> FlowResult {
     FlowResult {
+        is_inferred: false,
         name: "copy".to_owned(),
         from: Some("in".into()),
         to: Some("out".into()),

@@ -96,6 +96,13 @@ impl Audit {
         &self.elections.restarts
     }
 
+    /// The markers of a partition, and the offsets that compaction has left empty.
+    pub(in crate::analyze) fn offsets_without_data(&self, partition: &TopicPartition) -> u64 {
+        self.partitions
+            .get(partition)
+            .map_or(0, |log| log.control_records + log.missing_offsets)
+    }
+
     pub(in crate::analyze) fn log_bytes(&self, partition: &TopicPartition) -> Option<u64> {
         self.partitions.get(partition)?.bytes
     }

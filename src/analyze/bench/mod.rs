@@ -282,10 +282,7 @@ impl BenchRun {
         );
         self.is_problem_of_cluster = lost.is_some()
             || reasons().any(|(code, _)| {
-                matches!(
-                    code.class,
-                    Class::Aborted | Class::Invalid | Class::Damage(_)
-                )
+                matches!(code.class, Class::Aborted | Class::Invalid | Class::Damage)
             });
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
         self.backlogs.clone_from(&findings.backlogs);

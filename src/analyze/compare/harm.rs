@@ -3,16 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::checks::is_usable;
 use super::runs::{RunMetrics, VariantRuns};
 use crate::analyze::count::Count;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
-use crate::analyze::problems::{Key, Kind, Problem};
+use crate::analyze::problems::{Key, Kind, Problem, uncounted};
 use crate::judge::cause::Cause;
-use crate::model::{GroupMetric, MetricId};
+#[cfg(test)]
+use crate::model::MetricId;
+use crate::ordering::Order;
 
 /// The causes of an outage that lie in the client.
 const CLIENT_CAUSES: [Cause; 3] = [
@@ -22,38 +24,13 @@ const CLIENT_CAUSES: [Cause; 3] = [
 ];
 
 /// The harm that only an application's decoded requests show.
-const SEEN_ON_WIRE: [HarmKind; 5] = [
-    HarmKind::Hangs,
-    HarmKind::ClientBugs,
-    HarmKind::FailedRequests,
-    HarmKind::Lag,
-    HarmKind::ClientOutage,
+const SEEN_ON_WIRE: [Kind; 5] = [
+    Kind::Hang,
+    Kind::ClientBug,
+    Kind::FailedRequests,
+    Kind::Lag,
+    Kind::Outage,
 ];
-
-/// The worst first. The names are an interface: `compare.json` holds them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum HarmKind {
-    Lost,
-    Skipped,
-    /// An estimate, in records. It includes failed records, of which the wire shows only a part.
-    Shortfall,
-    /// Also the records that an application dropped.
-    Failed,
-    Crashes,
-    Hangs,
-    Reordered,
-    Duplicated,
-    FailedChecks,
-    ClientBugs,
-    /// Counts clients.
-    FailedRequests,
-    /// Counts clients.
-    Lag,
-    /// The longest outage whose main cause was in the client, in milliseconds.
-    ClientOutage,
-    LoggedErrors,
-}
 
 /// The harm of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -62,12 +39,12 @@ pub(crate) struct RunHarm {
     /// The counts that the run could not complete.
     uncounted: Vec<Key>,
     /// The other harm that the run could not have found, by client.
-    unmeasured: BTreeSet<(HarmKind, String)>,
+    unmeasured: BTreeSet<(Kind, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 struct Entry {
-    kind: HarmKind,
+    kind: Kind,
     key: Key,
     clients: Vec<String>,
     count: Count,
@@ -77,7 +54,8 @@ struct Entry {
 /// One kind of harm in all variants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct HarmFinding {
-    pub(crate) kind: HarmKind,
+    #[serde(serialize_with = "serialize_kind")]
+    pub(crate) kind: Kind,
     /// Those that had it in any run.
     pub(crate) clients: BTreeSet<String>,
     /// Whether records went missing, or a run did not pass because of it.
@@ -100,6 +78,22 @@ pub(crate) struct VariantHarm {
     pub(crate) is_exact: bool,
 }
 
+/// `compare.json` names the things that it counts.
+#[allow(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn serialize_kind<S: Serializer>(kind: &Kind, serializer: S) -> Result<S::Ok, S::Error> {
+    match kind {
+        Kind::Crash => serializer.serialize_str("crashes"),
+        Kind::Hang => serializer.serialize_str("hangs"),
+        Kind::NotMet => serializer.serialize_str("failed_checks"),
+        Kind::ClientBug => serializer.serialize_str("client_bugs"),
+        Kind::Outage => serializer.serialize_str("client_outage"),
+        _ => kind.serialize(serializer),
+    }
+}
+
 impl RunHarm {
     pub(crate) fn of(findings: &Findings) -> Self {
         let mut entries = Vec::new();
@@ -109,7 +103,7 @@ impl RunHarm {
                     kind,
                     // A shortfall is estimated even where failed records cannot be counted.
                     key: match kind {
-                        HarmKind::Shortfall => Key::Remark,
+                        Kind::Shortfall => Key::Remark,
                         _ => problem.key.clone(),
                     },
                     clients: problem.clients.clone(),
@@ -123,7 +117,7 @@ impl RunHarm {
             let errors = app.logged.iter().filter(|lines| lines.is_error);
             let count = errors.fold(0_u64, |sum, lines| sum.saturating_add(lines.count));
             entries.push(Entry::new(
-                HarmKind::LoggedErrors,
+                Kind::LoggedErrors,
                 &app.name,
                 Count::at_least(count),
             ));
@@ -132,25 +126,29 @@ impl RunHarm {
         entries.retain(|entry| entry.count.at_least > 0);
 
         let mut unmeasured = BTreeSet::new();
-        for name in &findings.unknown_shortfalls {
-            unmeasured.insert((HarmKind::Shortfall, name.clone()));
+        for account in findings
+            .accounts
+            .iter()
+            .filter(|account| account.shortfall.is_none())
+        {
+            unmeasured.insert((Kind::Shortfall, account.client.clone()));
         }
         for app in findings.apps.iter().filter(|app| app.is_unmeasured()) {
             unmeasured.extend(SEEN_ON_WIRE.map(|kind| (kind, app.name.clone())));
         }
         Self {
             entries,
-            uncounted: findings.uncounted.clone(),
+            uncounted: uncounted(findings),
             unmeasured,
         }
     }
 
-    fn of_kind(&self, kind: HarmKind) -> impl Iterator<Item = &Entry> {
+    fn of_kind(&self, kind: Kind) -> impl Iterator<Item = &Entry> {
         self.entries.iter().filter(move |entry| entry.kind == kind)
     }
 
     /// `compared` has what any run of the comparison had of this kind.
-    fn count(&self, kind: HarmKind, compared: &[&Entry]) -> Count {
+    fn count(&self, kind: Kind, compared: &[&Entry]) -> Count {
         let mut by_clients: BTreeMap<&[String], Count> = BTreeMap::new();
         for entry in self.of_kind(kind) {
             let is_of_records = entry.key.metric().is_some();
@@ -182,7 +180,7 @@ impl RunHarm {
 #[cfg(test)]
 impl RunHarm {
     /// Harm to the client `billing`. A count that is not exact is also uncounted.
-    pub(crate) fn add_sample(&mut self, kind: HarmKind, count: Count) {
+    pub(crate) fn add_sample(&mut self, kind: Kind, count: Count) {
         let key = Key::Records(MetricId::RecordsFailedPercent, format!("{kind:?}"));
         if !count.is_exact {
             self.uncounted.push(key.clone());
@@ -197,7 +195,7 @@ impl RunHarm {
 }
 
 impl Entry {
-    fn new(kind: HarmKind, client: &str, count: Count) -> Self {
+    fn new(kind: Kind, client: &str, count: Count) -> Self {
         Self {
             kind,
             key: Key::Remark,
@@ -208,25 +206,20 @@ impl Entry {
     }
 }
 
-fn amounts(problem: &Problem, findings: &Findings) -> Vec<(HarmKind, Count)> {
+fn amounts(problem: &Problem, findings: &Findings) -> Vec<(Kind, Count)> {
     let once = Count::exactly(1);
     let records = problem.records.unwrap_or(Count::UNKNOWN);
-    let is_skipped = problem.key.metric() == Some(MetricId::Group(GroupMetric::Skipped));
+    let is_skipped = problem.key.metric() == Some(Kind::Skipped.metric());
     let main = match problem.kind {
-        Kind::Lost if is_skipped => Some((HarmKind::Skipped, records)),
-        Kind::Lost => Some((HarmKind::Lost, records)),
-        Kind::Failed if problem.records.is_some() => Some((HarmKind::Failed, records)),
-        Kind::Failed | Kind::FailedRequests => Some((HarmKind::FailedRequests, once)),
-        Kind::Crash => Some((
-            HarmKind::Crashes,
-            Count::exactly(crashes(problem, findings)),
-        )),
-        Kind::Hang => Some((HarmKind::Hangs, once)),
-        Kind::Reordered => Some((HarmKind::Reordered, records)),
-        Kind::Duplicated => Some((HarmKind::Duplicated, records)),
-        Kind::NotMet => Some((HarmKind::FailedChecks, once)),
-        Kind::ClientBug => Some((HarmKind::ClientBugs, once)),
-        Kind::Lag => Some((HarmKind::Lag, once)),
+        Kind::Lost if is_skipped => Some((Kind::Skipped, records)),
+        Kind::Failed if problem.records.is_none() => Some((Kind::FailedRequests, once)),
+        Kind::Lost | Kind::Skipped | Kind::Failed | Kind::Reordered | Kind::Duplicated => {
+            Some((problem.kind, records))
+        }
+        Kind::Crash => Some((Kind::Crash, Count::exactly(crashes(problem, findings)))),
+        Kind::Hang | Kind::NotMet | Kind::ClientBug | Kind::FailedRequests | Kind::Lag => {
+            Some((problem.kind, once))
+        }
         Kind::EndedEarly
         | Kind::Unknown
         | Kind::Shortfall
@@ -238,7 +231,7 @@ fn amounts(problem: &Problem, findings: &Findings) -> Vec<(HarmKind, Count)> {
     // A problem of failed records can have a shortfall too.
     let shortfall = problem
         .estimated_records
-        .map(|records| (HarmKind::Shortfall, Count::exactly(records)));
+        .map(|records| (Kind::Shortfall, Count::exactly(records)));
     main.into_iter().chain(shortfall).collect()
 }
 
@@ -259,16 +252,12 @@ fn client_outage(incidents: &[Incident]) -> Option<Entry> {
             incident.parts.cause.is_some() && CLIENT_CAUSES.contains(&incident.cause)
         })
         .max_by_key(|(_, incident)| incident.longest_outage_ms)?;
-    Some(Entry::new(
-        HarmKind::ClientOutage,
-        client,
-        longest.outage_ms(),
-    ))
+    Some(Entry::new(Kind::Outage, client, longest.outage_ms()))
 }
 
 /// One finding for each kind of harm that any run had, the worst first.
 pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
-    let mut by_kind: BTreeMap<HarmKind, Vec<&Entry>> = BTreeMap::new();
+    let mut by_kind: BTreeMap<Kind, Vec<&Entry>> = BTreeMap::new();
     for run in variants.iter().flat_map(|variant| &variant.runs) {
         for entry in &run.harm.entries {
             by_kind.entry(entry.kind).or_default().push(entry);
@@ -288,7 +277,7 @@ pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
                 .iter()
                 .flat_map(|entry| entry.clients.iter().cloned()),
         );
-        let misses_records = kind <= HarmKind::Failed;
+        let misses_records = kind <= Kind::Failed || kind == Kind::Shortfall;
         findings.push(HarmFinding {
             kind,
             clients,
@@ -296,19 +285,23 @@ pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
             variants: of_variants,
         });
     }
+    // A shortfall includes the failed records, of which the wire shows only a part.
+    findings.order_by_key(|found| {
+        if found.kind == Kind::Shortfall {
+            Kind::Skipped
+        } else {
+            found.kind
+        }
+    });
     // If every variant had such an outage, its length is a measurement like any other.
     findings.retain(|found| {
-        found.kind != HarmKind::ClientOutage || found.variants.iter().any(|harm| harm.max == 0)
+        found.kind != Kind::Outage || found.variants.iter().any(|harm| harm.max == 0)
     });
     findings
 }
 
 impl VariantHarm {
-    fn of<'a>(
-        runs: impl Iterator<Item = &'a RunMetrics>,
-        kind: HarmKind,
-        compared: &[&Entry],
-    ) -> Self {
+    fn of<'a>(runs: impl Iterator<Item = &'a RunMetrics>, kind: Kind, compared: &[&Entry]) -> Self {
         let mut counts = Vec::new();
         for run in runs {
             let count = run.harm.count(kind, compared);
@@ -340,7 +333,7 @@ impl VariantHarm {
 
 impl HarmFinding {
     pub(crate) fn is_of_records(&self) -> bool {
-        use HarmKind::{Duplicated, Failed, Lost, Reordered, Shortfall, Skipped};
+        use Kind::{Duplicated, Failed, Lost, Reordered, Shortfall, Skipped};
         matches!(
             self.kind,
             Lost | Skipped | Failed | Reordered | Duplicated | Shortfall

@@ -4,11 +4,14 @@
 use super::Unknown;
 use super::scope::{Scope, count};
 use crate::analyze::apps::model::App;
+use crate::analyze::audit::findings::AuditFinding;
+use crate::analyze::effects::Flow;
+use crate::model::problem::Kind;
 use crate::model::{Audited, FlowMetric};
-use crate::record::effects::FlowResult;
 
 impl Scope<'_> {
-    pub(super) fn audited(&self, what: Audited) -> Result<f64, Unknown> {
+    /// The audit, if it has covered this group or all groups.
+    fn audit(&self, group: Option<&str>) -> Result<&AuditFinding, Unknown> {
         let Some(audit) = &self.measured.findings.audit else {
             let why = self
                 .measured
@@ -18,20 +21,46 @@ impl Scope<'_> {
                 .unwrap_or("the run ended before that");
             return Err(Unknown::NotAudited(why.to_owned()));
         };
+        audit
+            .gap(group)
+            .map_or(Ok(audit), |gap| Err(Unknown::NotWhole(gap)))
+    }
+
+    pub(super) fn harmed(&self, kind: Kind) -> Result<f64, Unknown> {
+        self.audit(self.group)?;
+        let total = self
+            .accounts()
+            .map(|account| account.count(kind.metric()).at_least)
+            .sum();
+        match kind {
+            Kind::Lost => self.of_apps(|app| required(app, app.audit.lost))?,
+            Kind::Duplicated => self.of_apps(|app| required(app, app.audit.duplicated))?,
+            _ => {
+                self.of_apps(|app| Ok(app.audit.out_of_order))?;
+                self.bounded_by_apps(
+                    total,
+                    |app| app.audit.out_of_order.is_some(),
+                    |flow| flow.keeps_order,
+                )?
+            }
+        };
+        Ok(count(total))
+    }
+
+    pub(super) fn audited(&self, what: Audited) -> Result<f64, Unknown> {
         let group = self
             .group
             .filter(|_| !matches!(what, Audited::Corrupt | Audited::Foreign));
-        if let Some(gap) = audit.gap(group) {
-            return Err(Unknown::NotWhole(gap));
-        }
+        let audit = self.audit(group)?;
         let counts = audit.counts(group);
-        let of_producers = match what {
-            Audited::Found => counts.found,
-            Audited::Lost => counts.lost,
-            Audited::Duplicated => counts.duplicated,
-            Audited::OutOfOrder => counts.out_of_order,
-            Audited::FailedFound => counts.failed_found,
-            Audited::IndeterminateFound => counts.indeterminate_found,
+        Ok(count(match what {
+            Audited::Found => counts.found + self.of_apps(|app| required(app, app.audit.found))?,
+            Audited::FailedFound => {
+                counts.failed_found + self.of_apps(|app| Ok(app.audit.failed_found))?
+            }
+            Audited::IndeterminateFound => {
+                counts.indeterminate_found + self.of_apps(|_| Ok(None))?
+            }
             Audited::Corrupt => audit.corrupt,
             Audited::Foreign => {
                 let of_apps = self
@@ -42,33 +71,22 @@ impl Scope<'_> {
                     .flat_map(|app| [app.audit.found, app.audit.written_without_ack]);
                 audit.foreign.saturating_sub(of_apps.flatten().sum())
             }
-        };
-        let deleted = if what == Audited::Lost {
-            self.measured.findings.deleted_records(group)
-        } else {
-            0
-        };
-        let total = (of_producers + self.of_apps(what)?).saturating_sub(deleted);
-        match what {
-            Audited::OutOfOrder => self
-                .bounded_by_apps(
-                    total,
-                    |app| app.audit.out_of_order.is_some(),
-                    |flow| flow.keeps_order,
-                )
-                .map(count),
-            _ => Ok(count(total)),
-        }
+        }))
     }
 
     pub(super) fn of_flows(&self, metric: FlowMetric) -> Result<f64, Unknown> {
-        let of_flow = |FlowResult { name, outcome, .. }: &FlowResult| {
+        let of_flow = |Flow {
+                           name,
+                           counts,
+                           unknown,
+                           ..
+                       }: &Flow| {
             let known = match metric {
-                FlowMetric::Missing => outcome.counts.missing,
-                FlowMetric::Duplicated => outcome.counts.duplicated,
-                FlowMetric::OutOfOrder => outcome.counts.out_of_order,
+                FlowMetric::Missing => counts.missing,
+                FlowMetric::Duplicated => counts.duplicated,
+                FlowMetric::OutOfOrder => counts.out_of_order,
             };
-            match outcome.unknown.first() {
+            match unknown.first() {
                 // Nothing was found in the part that was checked, which says nothing about the
                 // rest.
                 Some(why) if known.unwrap_or(0) == 0 => {
@@ -77,7 +95,7 @@ impl Scope<'_> {
                 _ => known.ok_or(Unknown::NotSeen),
             }
         };
-        let flows = self.measured.analysis.effects.flow_results();
+        let flows = &self.measured.findings.flows;
         if flows.is_empty() {
             return Err(Unknown::NotSeen);
         }
@@ -86,47 +104,27 @@ impl Scope<'_> {
 
     /// Applications for which the wire cannot show the count are skipped. It is unknown only if no
     /// other group has it.
-    fn of_apps(&self, what: Audited) -> Result<u64, Unknown> {
+    fn of_apps(
+        &self,
+        count_of: impl Fn(&App) -> Result<Option<u64>, Unknown>,
+    ) -> Result<u64, Unknown> {
         let mut sum = 0;
         let mut is_counted = self.groups().next().is_none();
         for group in self.groups() {
-            let Some(app @ App { name, audit, .. }) =
-                self.measured.analysis.apps.process(&group.name)
-            else {
+            let Some(app) = self.measured.analysis.apps.process(&group.name) else {
                 is_counted = true;
                 continue;
             };
-            if !app.writes() && !matches!(what, Audited::Corrupt | Audited::Foreign) {
-                if self.group.is_some() {
-                    return Err(Unknown::NotWhole(format!(
-                        "`{name}` writes nothing, and the wire does not show what it does with \
-                         what it reads"
-                    )));
-                }
-                continue;
+            if app.writes() {
+                let count = count_of(app)?;
+                sum += count.unwrap_or(0);
+                is_counted |= count.is_some();
+            } else if self.group.is_some() {
+                return Err(Unknown::NotWhole(format!(
+                    "`{}` writes nothing, and the wire does not show what it does with what it reads",
+                    app.name
+                )));
             }
-            let why = || match (&audit.not_audited, audit.identical) {
-                (Some(why), _) => why.clone(),
-                (None, Some(0)) => {
-                    format!("a flow has found duplicates of `{name}` whose contents differ")
-                }
-                (None, _) => format!(
-                    "`{name}` wrote identical records, and does not report whether they are copies"
-                ),
-            };
-            let required =
-                |count: Option<u64>| count.map(Some).ok_or_else(|| Unknown::NotWhole(why()));
-            let count = match what {
-                Audited::Found => required(audit.found)?,
-                Audited::Lost => required(audit.lost)?,
-                Audited::Duplicated => required(audit.duplicated)?,
-                Audited::OutOfOrder => audit.out_of_order,
-                Audited::FailedFound => audit.failed_found,
-                Audited::IndeterminateFound => None,
-                Audited::Corrupt | Audited::Foreign => Some(0),
-            };
-            sum += count.unwrap_or(0);
-            is_counted = is_counted || count.is_some();
         }
         if is_counted {
             Ok(sum)
@@ -134,4 +132,22 @@ impl Scope<'_> {
             Err(Unknown::NotReported)
         }
     }
+}
+
+/// A count without which the sum is unknown.
+fn required(App { name, audit, .. }: &App, count: Option<u64>) -> Result<Option<u64>, Unknown> {
+    if count.is_some() {
+        return Ok(count);
+    }
+    Err(Unknown::NotWhole(
+        match (&audit.not_audited, audit.identical) {
+            (Some(why), _) => why.clone(),
+            (None, Some(0)) => {
+                format!("a flow has found duplicates of `{name}` whose contents differ")
+            }
+            (None, _) => format!(
+                "`{name}` wrote identical records, and does not report whether they are copies"
+            ),
+        },
+    ))
 }

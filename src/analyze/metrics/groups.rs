@@ -76,7 +76,11 @@ impl Scope<'_> {
             ) {
                 (Err(why), Some(app)) if metric == Skipped && is_whole_run => {
                     Err(Unknown::AtLeast {
-                        count: app.skipped_on_wire(),
+                        count: self
+                            .measured
+                            .findings
+                            .account(&app.name)
+                            .map_or(0, |account| account.skipped.at_least),
                         why: why.to_string(),
                     })
                 }

@@ -44,32 +44,27 @@ impl Scope<'_> {
         }))
     }
 
-    /// The failures that the clients report, and those that the audit or the wire proves. The
-    /// second kind has no times.
+    /// The failures that the clients report have times. Those that the audit or the wire proves
+    /// have none.
     fn failed(&self) -> Result<u64, Unknown> {
-        let absent = self.indeterminate_absent();
-        let dropped = self.dropped_by_apps();
-        let is_whole_run = self.is_whole_run()?;
-        let reported = match self.totals(Fate::Failed) {
-            Err(Unknown::NotReported) if is_whole_run => {
-                return Err(Unknown::AtLeast {
-                    count: dropped,
+        let all: u64 = self.accounts().map(|account| account.failed.at_least).sum();
+        if self.is_whole_run()? {
+            return match self.groups_counting(Fate::Failed) {
+                Err(Unknown::NotReported) => Err(Unknown::AtLeast {
+                    count: all,
                     why: Unknown::NotReported.to_string(),
-                });
-            }
-            reported => reported?,
-        };
-        if is_whole_run {
-            return self.bounded_by_apps(
-                reported.failed + absent + dropped,
-                App::is_verifiable,
-                |_| true,
-            );
+                }),
+                groups => {
+                    groups.and_then(|_| self.bounded_by_apps(all, App::is_verifiable, |_| true))
+                }
+            };
         }
-        if dropped > 0 || (absent > 0 && reported.indeterminate > 0) {
-            let why = "further records are not in the log, and it is unknown in which window they \
-                       failed"
-                .to_owned();
+        let reported = self.totals(Fate::Failed)?;
+        let all_reported: u64 = self.groups().map(|group| group.totals.failed).sum();
+        if self.dropped_by_apps() > 0 || (all > all_reported && reported.indeterminate > 0) {
+            let why =
+                "further records are not in the log, and it is unknown in which window they failed"
+                    .to_owned();
             return Err(Unknown::AtLeast {
                 count: reported.failed,
                 why,
@@ -112,41 +107,14 @@ impl Scope<'_> {
         Ok(sum)
     }
 
-    /// A benchmark does not wait for its last records, so they have not failed. An abort purges
-    /// those of its transaction, and is counted as an abort.
-    fn indeterminate_absent(&self) -> u64 {
-        let analysis = self.measured.analysis;
-        let Some(audit) = self
-            .measured
-            .findings
-            .audit
-            .as_ref()
-            .filter(|_| analysis.load_test.chosen_end_us().is_none())
-        else {
-            return 0;
-        };
-        let without_transactions = self
-            .groups()
-            .filter(|group| !analysis.groups.transactions.contains_key(&group.name));
-        let with_absent = without_transactions
-            .filter(|group| audit.indeterminate_absent(Some(&group.name)) > Some(0));
-        with_absent
-            .map(|group| {
-                analysis
-                    .audit
-                    .never_written(&group.name, &analysis.deleted_topics())
-            })
-            .sum()
-    }
-
     /// Of the applications that do not report their failures.
     fn dropped_by_apps(&self) -> u64 {
-        let apps = self
-            .groups()
-            .filter_map(|group| self.measured.analysis.apps.process(&group.name));
-        apps.filter(|app| !app.is_verifiable())
-            .map(App::rejected)
-            .sum()
+        let apps = &self.measured.analysis.apps;
+        let silent = self.accounts().filter(|account| {
+            apps.process(&account.client)
+                .is_some_and(|app| !app.is_verifiable())
+        });
+        silent.map(|account| account.failed.at_least).sum()
     }
 
     pub(super) fn failed_percent(&self) -> Result<f64, Unknown> {

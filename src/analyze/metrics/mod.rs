@@ -77,6 +77,9 @@ pub(crate) enum Unknown {
         /// Why the rest is unknown.
         why: String,
     },
+    /// The generator's own delay can make up a meaningful share of the time.
+    #[error("the load generator was late by up to {} ms", delay_us / 1_000)]
+    Late { value_us: u64, delay_us: u64 },
     /// There are no samples.
     #[error("there are no samples")]
     NotSeen,

@@ -8,6 +8,7 @@ use super::load::Latencies;
 use super::outages::Outages;
 use super::{MetricKey, Selection, Unknown};
 use crate::analyze::Analysis;
+use crate::analyze::account::Account;
 use crate::analyze::coverage::length_us;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::GroupTotals;
@@ -86,7 +87,25 @@ impl<'a> Scope<'a> {
     }
 
     pub(super) fn value(&self, metric: MetricId) -> Result<f64, Unknown> {
+        let value = self.measure(metric)?;
+        let Findings { lateness, .. } = self.measured.findings;
+        // An application is measured on the wire. The lateness of a load test is part of its result.
+        let is_of_app = self
+            .group
+            .is_some_and(|name| self.measured.analysis.apps.process(name).is_some());
+        if is_of_app || self.measured.analysis.is_load_test() {
+            return Ok(value);
+        }
+        let value_us = (value * 1e3).round() as u64;
+        match lateness.distortion_us(metric, value_us) {
+            Some(delay_us) => Err(Unknown::Late { value_us, delay_us }),
+            None => Ok(value),
+        }
+    }
+
+    fn measure(&self, metric: MetricId) -> Result<f64, Unknown> {
         match metric {
+            MetricId::Harmed(kind) => self.harmed(kind),
             MetricId::Records(fate) => self.records(fate),
             MetricId::Audited(what) => self.audited(what),
             MetricId::RecordsFailedPercent => self.failed_percent(),
@@ -140,6 +159,12 @@ impl<'a> Scope<'a> {
     /// of per-second counts.
     pub(super) fn is_whole_run(&self) -> Result<bool, Unknown> {
         Ok(*self.window == Window::Run && !self.selection()?.has_exceptions())
+    }
+
+    /// Those of [`Self::groups`].
+    pub(super) fn accounts(&self) -> impl Iterator<Item = &'a Account> {
+        self.groups()
+            .filter_map(|group| self.measured.findings.account(&group.name))
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = &'a GroupFinding> {

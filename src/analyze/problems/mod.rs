@@ -18,11 +18,12 @@ mod shortfall;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub(crate) use self::model::{Key, Kind, Problem, ProblemObservation, harmed_records};
-pub(super) use self::records::uncounted;
+pub(crate) use self::model::{Key, Problem, ProblemObservation};
+pub(in crate::analyze) use self::records::uncounted;
 use super::Analysis;
 use super::findings::Findings;
-use super::verdict::{Class, Damage, Reason};
+use super::verdict::{APP_EXITED, Class, DAMAGE_EXCEEDED, Reason};
+pub(crate) use crate::model::problem::Kind;
 use crate::ordering::Order;
 use crate::record::course::Watched;
 
@@ -30,8 +31,8 @@ use crate::record::course::Watched;
 pub(crate) const OBSERVATIONS_MAX: usize = 3;
 
 /// The problems that the checks of the verdict judge, with their counts.
-pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
-    let mut problems = records::find(analysis, findings);
+pub(super) fn find(findings: &Findings) -> Vec<Problem> {
+    let mut problems = records::find(findings);
     for app in &findings.apps {
         problems.extend(apps::crash(app, findings));
         problems.extend(apps::bugs(app));
@@ -40,13 +41,12 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
 }
 
 /// Adds the verdict's other reasons and the problems that do not affect it, and ranks them all.
-/// Also returns the applications whose shortfall is unknown.
 pub(super) fn complete(
     mut problems: Vec<Problem>,
     reasons: &[Reason],
     analysis: &Analysis,
     findings: &Findings,
-) -> (Vec<Problem>, Vec<String>) {
+) -> Vec<Problem> {
     for (position, reason) in reasons.iter().enumerate() {
         add_reason(&mut problems, position, reason, findings);
     }
@@ -59,7 +59,7 @@ pub(super) fn complete(
         ));
     }
     problems.extend(apps::not_exposed(&findings.apps));
-    let without_shortfall = shortfall::add(&mut problems, analysis, findings);
+    shortfall::add(&mut problems, findings);
     lag::add(&mut problems, findings);
     outages::add(&mut problems, findings);
     rank(&mut problems, findings);
@@ -71,7 +71,7 @@ pub(super) fn complete(
     rank(&mut problems, findings);
     oversized::explain(&mut problems, analysis, findings);
     remove_repetitions(&mut problems);
-    (problems, without_shortfall)
+    problems
 }
 
 /// A reason belongs to the problem that its check has judged, or else is a problem itself.
@@ -79,7 +79,7 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
     let class = reason.code.class;
     if let Some(judged) = reason.problem {
         problems[judged].reasons.push(position);
-        if matches!(class, Class::NotMet | Class::Damage(Damage::Expectation)) {
+        if class == Class::NotMet || reason.code == DAMAGE_EXCEEDED {
             problems[judged].observe(None, &reason.text);
         }
         return;
@@ -103,8 +103,8 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
     let kind = match class {
         Class::Aborted | Class::Interrupted => Kind::EndedEarly,
         Class::Hang => Kind::Hang,
-        Class::Damage(Damage::Exit) => Kind::Crash,
-        Class::Damage(_) | Class::NotMet | Class::NotInjected => Kind::NotMet,
+        Class::Damage if reason.code == APP_EXITED => Kind::Crash,
+        Class::Damage | Class::NotMet | Class::NotInjected => Kind::NotMet,
         _ => Kind::Unknown,
     };
     // A check or an expectation concerns no client in particular.

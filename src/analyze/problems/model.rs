@@ -7,42 +7,12 @@ use crate::analyze::explanation::model::{Advice, Change, ChangeKind};
 use crate::analyze::incident::model::Incident;
 use crate::digits::moment_ms;
 use crate::judge::bug::BugKind;
+use crate::model::problem::Kind;
 use crate::model::{FlowMetric, MetricId};
 use crate::record::effects::FindingKind;
 
 /// A shorter message can be a part of those of different errors.
 const DISTINCTIVE_LENGTH: usize = 30;
-
-/// The worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Kind {
-    EndedEarly,
-    /// Also skipped records, and the missing outputs of a flow.
-    Lost,
-    /// Sends failed, or an application dropped rejected records.
-    Failed,
-    Crash,
-    Hang,
-    Reordered,
-    Duplicated,
-    /// An expectation, a check or a step failed.
-    NotMet,
-    /// The machine was overloaded, or something else was not measured.
-    Unknown,
-    ClientBug,
-    /// An application's commits kept failing, or an instance got only errors.
-    FailedRequests,
-    /// A steady writer did not make up a stall.
-    Shortfall,
-    Lag,
-    Outage,
-    /// Retention or a step deleted records.
-    Deleted,
-    LoggedErrors,
-    /// Warnings, and errors that were retried.
-    Warnings,
-}
 
 /// Identifies a problem, within a run and between runs of the same plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -266,31 +236,4 @@ impl Problem {
         self.step
             .get_or_insert(ProblemObservation::new(Some(incident.start_ms), text));
     }
-}
-
-/// The records of a client that the problems of one kind have harmed. `None` if it has no such
-/// problem.
-///
-/// Two problems can be about the same records, and one that several clients share does not say
-/// whose they are.
-pub(crate) fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
-    let mut total: Option<Count> = None;
-    for problem in problems
-        .iter()
-        .filter(|problem| problem.kind == kind && problem.concerns(client))
-    {
-        let Some(records) = problem.records else {
-            continue;
-        };
-        let records = if problem.clients.len() == 1 {
-            records
-        } else {
-            Count::UNKNOWN
-        };
-        total = Some(match total {
-            None => records,
-            Some(known) => Count::at_least(known.at_least.max(records.at_least)),
-        });
-    }
-    total
 }

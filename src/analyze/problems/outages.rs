@@ -7,7 +7,6 @@ use super::{Kind, Problem, ProblemObservation, apps};
 use crate::analyze::explanation::model::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::verdict::Class;
 use crate::digits::{listed, moment_ms, span_us};
 use crate::judge::cause::Cause;
 use crate::ordering::Order;
@@ -225,10 +224,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
 
 /// The outages that no other problem or outage stands for.
 fn selected(problems: &[Problem], findings: &Findings) -> Vec<(String, Incident)> {
-    let is_overloaded = findings
-        .reason_codes
-        .iter()
-        .any(|code| code.class == Class::GeneratorLate);
+    let is_overloaded = findings.lateness.is_late();
     let mut outages = by_client(findings);
     let has_app_outage = outages.iter().any(|(_, incident)| incident.is_of_app);
     // An outage that never ended is the crash or the hang itself, also in the earlier incidents

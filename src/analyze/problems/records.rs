@@ -3,24 +3,22 @@
 use std::cmp::Reverse;
 
 use super::{Key, Kind, Problem};
-use crate::analyze::Analysis;
+
 use crate::analyze::apps::model::App;
 use crate::analyze::count::Count;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::incident::damage::model::{Damage, DamageCause, Harm};
-use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
+use crate::analyze::incident::damage::model::{Damage, DamageCause};
+
 use crate::digits::{counted, grouped, joined, seconds};
-use crate::model::{Audited, Fate, GroupMetric, MetricId, Window};
+use crate::model::{GroupMetric, MetricId};
 use crate::ordering::Order;
 use crate::record::apps::WireCounts;
 use crate::record::effects::FindingKind;
 
-const FAILED: MetricId = MetricId::Records(Fate::Failed);
-
 /// One problem for each flow or client, and each way in which its records were harmed. Those of
 /// flows come first.
-pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
+pub(super) fn find(findings: &Findings) -> Vec<Problem> {
     let mut problems = Vec::new();
     for flow in &findings.flows {
         for (kind, how) in flow.broken_kinds.iter().zip(&flow.broken) {
@@ -36,8 +34,9 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
             problems.push(of_flow(flow, FindingKind::Duplicated, &how));
         }
     }
-    for client in findings.clients() {
-        for (metric, count) in counts(client, analysis, findings) {
+    for account in &findings.accounts {
+        let client = &account.client;
+        for (metric, count) in account.harm() {
             if count.at_least > 0 {
                 problems.push(of_client(client, metric, count));
             }
@@ -57,7 +56,7 @@ pub(super) fn find(analysis: &Analysis, findings: &Findings) -> Vec<Problem> {
 }
 
 /// The counts for which the absence of a problem does not mean 0.
-pub(in crate::analyze) fn uncounted(analysis: &Analysis, findings: &Findings) -> Vec<Key> {
+pub(in crate::analyze) fn uncounted(findings: &Findings) -> Vec<Key> {
     let mut keys = Vec::new();
     for flow in &findings.flows {
         for (kind, count) in [
@@ -70,8 +69,9 @@ pub(in crate::analyze) fn uncounted(analysis: &Analysis, findings: &Findings) ->
             }
         }
     }
-    for client in findings.clients() {
-        for (metric, count) in counts(client, analysis, findings) {
+    for account in &findings.accounts {
+        let client = &account.client;
+        for (metric, count) in account.harm() {
             if !count.is_exact {
                 keys.push(Key::Records(metric, client.to_owned()));
             }
@@ -80,104 +80,14 @@ pub(in crate::analyze) fn uncounted(analysis: &Analysis, findings: &Findings) ->
     keys
 }
 
-/// What the audit, the wire and the client itself show of its records.
-fn counts(client: &str, analysis: &Analysis, findings: &Findings) -> Vec<(MetricId, Count)> {
-    let app = findings
-        .apps
-        .iter()
-        .find(|app| app.is_process() && app.name == client);
-    let group = findings
-        .consumer_groups
-        .iter()
-        .find(|group| group.name == client);
-    let (audited, is_exact) = match (app, &findings.audit) {
-        (Some(App { audit, .. }), _) => (
-            [audit.lost, audit.duplicated, audit.out_of_order].map(Option::unwrap_or_default),
-            audit.not_audited.is_none(),
-        ),
-        (None, Some(audit)) => {
-            let counts = audit.counts(Some(client));
-            (
-                [counts.lost, counts.duplicated, counts.out_of_order],
-                audit.is_complete(Some(client)),
-            )
-        }
-        (None, None) => ([0; 3], false),
-    };
-    let [lost, duplicated, reordered] = audited.map(|at_least| Count { at_least, is_exact });
-    let lost = Count {
-        at_least: lost
-            .at_least
-            .saturating_sub(findings.deleted_records(Some(client))),
-        ..lost
-    };
-
-    let skipped = match app {
-        // An application that reports what it reads cannot report the records that were deleted
-        // before it got there.
-        Some(app) => Some(
-            app.audit
-                .skipped
-                .filter(|skipped| *skipped > 0)
-                .unwrap_or_else(|| {
-                    findings
-                        .damage
-                        .iter()
-                        .filter(|damage| is_of_client(damage, client, Harm::Skipped))
-                        .map(|damage| damage.records)
-                        .sum()
-                }),
-        ),
-        None => group.and_then(|group| group.totals.skipped),
-    };
-
-    let key = MetricKey {
-        metric: FAILED,
-        group: Some(client.to_owned()),
-        window: Window::Run,
-    };
-    let mut failed = match MetricSource::of(analysis, findings).value_of(&key, &[]) {
-        Ok(count) => Count::exactly(count as u64),
-        Err(Unknown::AtLeast { count, .. }) => Count::at_least(count),
-        Err(_) => Count::UNKNOWN,
-    };
-    // A strict run does not rely on an application's own report of its failures.
-    if let Some(app) =
-        app.filter(|app| analysis.settings.is_strict() && app.rejected() > failed.at_least)
-    {
-        failed = Count::at_least(app.rejected());
-    }
-
-    vec![
-        (MetricId::Audited(Audited::Lost), lost),
-        (MetricId::Group(GroupMetric::Skipped), skipped.into()),
-        (
-            MetricId::Group(GroupMetric::OutputLost),
-            group.and_then(|group| group.output_lost).into(),
-        ),
-        (FAILED, failed),
-        (MetricId::Audited(Audited::OutOfOrder), reordered),
-        (MetricId::Audited(Audited::Duplicated), duplicated),
-        (
-            MetricId::Group(GroupMetric::OutputDuplicated),
-            group
-                .filter(|group| !group.is_app)
-                .and_then(|group| group.output_duplicated)
-                .into(),
-        ),
-    ]
-}
-
 fn of_client(client: &str, metric: MetricId, count: Count) -> Problem {
     let was = if count.at_least == 1 { "was" } else { "were" };
     let (kind, what) = match metric {
-        MetricId::Audited(Audited::Lost) => (Kind::Lost, format!("{was} lost")),
+        MetricId::Harmed(kind) => (kind, format!("{was} {}", kind.participle())),
         MetricId::Group(GroupMetric::Skipped) => (Kind::Lost, format!("{was} skipped")),
         MetricId::Group(GroupMetric::OutputLost) => {
             (Kind::Lost, format!("{was} lost in its output"))
         }
-        MetricId::Audited(Audited::OutOfOrder) => (Kind::Reordered, format!("{was} reordered")),
-        MetricId::Audited(Audited::Duplicated) => (Kind::Duplicated, format!("{was} duplicated")),
         MetricId::Group(GroupMetric::OutputDuplicated) => {
             (Kind::Duplicated, format!("{was} duplicated in its output"))
         }
@@ -234,6 +144,15 @@ fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
     let mut problem = Problem::new(kind, flow.apps.clone(), effect);
     problem.key = Key::Flow(flow.name.clone(), finding_kind);
     problem.records = Some(count.into());
+    if flow.unexplained > 0 {
+        problem.observe(
+            None,
+            format!(
+                "{} more had no output, which can be a filter",
+                grouped(flow.unexplained)
+            ),
+        );
+    }
     for finding in findings {
         if let Some(incident) = finding.incident {
             problem.attribute(incident, finding.records.count);
@@ -283,7 +202,7 @@ fn includes(flow: &Problem, part: &Problem) -> bool {
         && flow.proven_records() >= part.proven_records()
 }
 
-fn is_of_client(damage: &Damage, client: &str, harm: Harm) -> bool {
+fn is_of_client(damage: &Damage, client: &str, harm: Kind) -> bool {
     damage.kind == harm
         && damage.flow.is_none()
         && !damage.is_planned
@@ -296,10 +215,10 @@ fn explains(damage: &Damage, problem: &Problem) -> bool {
             *metric == damage.kind.metric() && is_of_client(damage, client, damage.kind)
         }
         Key::Flow(name, FindingKind::Missing) => {
-            damage.flow.as_ref() == Some(name) && damage.kind == Harm::Lost
+            damage.flow.as_ref() == Some(name) && damage.kind == Kind::Lost
         }
         Key::Flow(name, FindingKind::Duplicated) => {
-            damage.flow.as_ref() == Some(name) && damage.kind == Harm::Duplicated
+            damage.flow.as_ref() == Some(name) && damage.kind == Kind::Duplicated
         }
         _ => false,
     }
@@ -331,7 +250,7 @@ fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Fi
             .iter()
             .any(|app| app.is_process() && damage.group.as_ref() == Some(&app.name));
         let is_dated =
-            damage.flow.is_some() || (!is_app && matches!(damage.kind, Harm::Lost | Harm::Skipped));
+            damage.flow.is_some() || (!is_app && matches!(damage.kind, Kind::Lost | Kind::Skipped));
         if let Some(first) = damage
             .incidents
             .first()

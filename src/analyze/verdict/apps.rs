@@ -3,9 +3,11 @@
 use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::analyze::apps::model::{App, AppExit, OpenTransaction, Timed};
+use crate::analyze::findings::Verdict;
 use crate::analyze::problems::{Key, Problem};
 use crate::digits::{counted, seconds};
 use crate::record::course::EndCause;
+use crate::record::effects::CommandKind;
 use crate::record::event::StepOutcome;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
@@ -222,6 +224,13 @@ pub(super) fn not_exposed(run: &Evidence<'_>) -> Option<String> {
         Some(_) => Some("the run ended early".to_owned()),
         None if ending.time_us().is_none() => Some("the recording ends early".to_owned()),
         None => {
+            let mut helpers = run
+                .commands
+                .iter()
+                .filter(|command| command.result.kind == CommandKind::Helper);
+            if let Some(helper) = helpers.find(|helper| helper.verdict != Verdict::Pass) {
+                return Some(helper.summary.clone());
+            }
             let step = run
                 .analysis
                 .steps

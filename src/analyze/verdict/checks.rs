@@ -3,20 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::class::Class::{self, *};
-use super::class::Damage::{
-    BrokenFlow, ClientBug, Crash, Duplicated, Exit, FailedCheck, Inconsistent, Lost, Reordered,
-    Skipped,
-};
 use super::class::ReasonCode;
-use super::{
-    CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Unrecovered, apps, harm,
-    step_name, untested,
-};
+use super::{CheckSubject, Evidence, Unrecovered, apps, harm, step_name, untested};
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, TimedFailure};
+use crate::analyze::lateness::STALL_MAX_US;
 use crate::analyze::parts::RunPart;
 use crate::analyze::problems::Problem;
 use crate::analyze::summary::pairs;
@@ -48,6 +42,27 @@ pub(crate) const DRAIN_CUT_SHORT: ReasonCode = ReasonCode {
     name: "drain_cut_short",
     class: NotMeasured,
 };
+
+pub(crate) const FAULT_NOT_TESTED: ReasonCode = ReasonCode {
+    name: "fault_not_tested",
+    class: NotCovered,
+};
+pub(crate) const APP_CRASHED: ReasonCode = damage("app_crashed");
+pub(crate) const APP_EXITED: ReasonCode = damage("app_exited");
+pub(crate) const FLOW_BROKEN: ReasonCode = damage("flow_broken");
+pub(crate) const CHECK_FAILED: ReasonCode = damage("check_failed");
+pub(crate) const RECORDS_LOST: ReasonCode = damage("records_lost");
+pub(crate) const RECORDS_SKIPPED: ReasonCode = damage("records_skipped");
+pub(crate) const CLIENT_BUG: ReasonCode = damage("client_bug");
+/// An expectation about lost, duplicated, reordered, skipped or hanging records was not met.
+pub(crate) const DAMAGE_EXCEEDED: ReasonCode = damage("expectation_not_met");
+
+const fn damage(name: &'static str) -> ReasonCode {
+    ReasonCode {
+        name,
+        class: Damage,
+    }
+}
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject
 /// are listed in this order.
@@ -93,7 +108,7 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     (
         "generator_late",
         GeneratorLate,
-        Rule::MeasurementsAndWorker(generator_late, worker_late),
+        Rule::Measurements(generator_late),
     ),
     (
         "generator_stalled",
@@ -198,6 +213,11 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         Rule::Producers(drain_cut_short),
     ),
     (
+        "records_not_sent",
+        NotCovered,
+        Rule::Measurements(records_not_sent),
+    ),
+    (
         "nothing_acknowledged",
         Hang,
         Rule::Producers(nothing_acknowledged),
@@ -207,16 +227,20 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         Hang,
         Rule::ConsumerGroup(group_not_resumed),
     ),
-    ("app_crashed", Damage(Crash), Rule::Problem(apps::crashed)),
-    ("app_exited", Damage(Exit), Rule::App(apps::exited)),
     (
-        "flow_broken",
-        Damage(BrokenFlow),
+        APP_CRASHED.name,
+        APP_CRASHED.class,
+        Rule::Problem(apps::crashed),
+    ),
+    (APP_EXITED.name, APP_EXITED.class, Rule::App(apps::exited)),
+    (
+        FLOW_BROKEN.name,
+        FLOW_BROKEN.class,
         Rule::Problem(harm::broken_flow),
     ),
     (
-        "check_failed",
-        Damage(FailedCheck),
+        CHECK_FAILED.name,
+        CHECK_FAILED.class,
         Rule::Command(CommandKind::Check, Verdict::Fail),
     ),
     (
@@ -224,35 +248,31 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         NotMet,
         Rule::Command(CommandKind::Helper, Verdict::Fail),
     ),
-    ("records_lost", Damage(Lost), Rule::Problem(harm::lost)),
     (
-        "records_skipped",
-        Damage(Skipped),
+        RECORDS_LOST.name,
+        RECORDS_LOST.class,
+        Rule::Problem(harm::lost),
+    ),
+    (
+        RECORDS_SKIPPED.name,
+        RECORDS_SKIPPED.class,
         Rule::Problem(harm::skipped),
     ),
-    (
-        "records_corrupt",
-        Damage(Inconsistent),
-        Rule::Audit(harm::corrupt),
-    ),
+    ("records_corrupt", Damage, Rule::Audit(harm::corrupt)),
     (
         "transactions_not_atomic",
-        Damage(Inconsistent),
+        Damage,
         Rule::Records(harm::not_atomic),
     ),
-    (
-        "records_reordered",
-        Damage(Reordered),
-        Rule::Problem(harm::reordered),
-    ),
+    ("records_reordered", Damage, Rule::Problem(harm::reordered)),
     (
         "records_duplicated",
-        Damage(Duplicated),
+        Damage,
         Rule::Problem(harm::duplicated),
     ),
     (
-        "client_bug",
-        Damage(ClientBug),
+        CLIENT_BUG.name,
+        CLIENT_BUG.class,
         Rule::Problem(harm::client_bug),
     ),
     (
@@ -345,6 +365,11 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         Rule::AppInRun(untested::app_without_work),
     ),
     (
+        FAULT_NOT_TESTED.name,
+        FAULT_NOT_TESTED.class,
+        Rule::AppRecovery(untested::faults_not_tested),
+    ),
+    (
         "expectation_not_measured",
         NotMeasured,
         Rule::Expectation(expectation_not_measured),
@@ -367,7 +392,6 @@ pub(super) enum Rule {
     End(fn(&Evidence<'_>) -> Vec<String>),
     Worker(fn(&Worker) -> Vec<String>),
     Measurements(fn(&Evidence<'_>) -> Vec<String>),
-    MeasurementsAndWorker(fn(&Evidence<'_>) -> Vec<String>, fn(&Worker) -> Vec<String>),
     Producers(fn(&Evidence<'_>, &GroupFinding, Unrecovered) -> Vec<String>),
     /// A member had an unplanned failure of this kind, which invalidates the experiment.
     Member(FailureKind),
@@ -402,14 +426,8 @@ impl Rule {
     pub(super) fn apply(self, run: &Evidence<'_>, subject: CheckSubject<'_>) -> Vec<String> {
         match (self, subject) {
             (Self::End(find), CheckSubject::End) => find(run),
-            (
-                Self::Worker(find) | Self::MeasurementsAndWorker(_, find),
-                CheckSubject::Worker(worker),
-            ) => find(worker),
-            (
-                Self::Measurements(find) | Self::MeasurementsAndWorker(find, _),
-                CheckSubject::Measurements,
-            ) => find(run),
+            (Self::Worker(find), CheckSubject::Worker(worker)) => find(worker),
+            (Self::Measurements(find), CheckSubject::Measurements) => find(run),
             (Self::Producers(find), CheckSubject::Producers(group, unrecovered)) => {
                 find(run, group, unrecovered)
             }
@@ -548,47 +566,31 @@ fn unreadable_histogram(Evidence { analysis, .. }: &Evidence<'_>) -> Vec<String>
     reason_if(count > 0, format!("{count} histograms cannot be read"))
 }
 
+/// The times and rates of a load test are its result. In other runs, only the metrics that the
+/// lateness could have changed are unknown.
 fn generator_late(run: &Evidence<'_>) -> Vec<String> {
-    let Some(lateness) = run.findings.generator.baseline_lateness else {
-        return Vec::new();
-    };
-    let [late, limit] = [lateness.p99_us, LATENESS_P99_MAX_US].map(|us| us / 1000);
-    let text = format!(
-        "the load generator was late: p99 {late} ms in the baseline, the limit is {limit} ms"
-    );
-    reason_if(lateness.p99_us > LATENESS_P99_MAX_US, text)
+    Vec::from_iter(
+        run.findings
+            .lateness
+            .describe_delay()
+            .filter(|_| run.analysis.is_load_test()),
+    )
 }
 
-/// The pooled send delay would hide one late worker among many.
-fn worker_late(worker: &Worker) -> Vec<String> {
-    let Some(late_us) = worker
-        .usage
-        .baseline_lateness_p99_us
-        .filter(|us| *us > LATENESS_P99_MAX_US)
-    else {
-        return Vec::new();
-    };
-    vec![format!(
-        "the load generator was late on {}: p99 {} ms in the baseline; add workers or CPU",
-        worker.title(),
-        late_us / 1000
-    )]
-}
-
+/// Records can also expire in a client whose process stalls.
 fn generator_stalled(run: &Evidence<'_>) -> Vec<String> {
-    let generator = &run.findings.generator;
-    let windows = [generator.baseline_lateness, generator.after_lateness];
-    let late_us = windows
+    let mut groups = run
+        .findings
+        .groups
         .iter()
-        .flatten()
-        .map(|lateness| lateness.max_us)
-        .fold(generator.standstill_max_us, u64::max);
-    let [late, limit] = [late_us, LATENESS_MAX_US].map(|us| us / 1000);
-    let text = format!(
-        "the load generator was late: it stalled for {late} ms (limit {limit} ms), which can look \
-         like an outage"
-    );
-    reason_if(late_us > LATENESS_MAX_US, text)
+        .filter(|group| group.engine != APP_ENGINE);
+    let has_failures = groups.any(|group| group.totals.failed + group.totals.indeterminate > 0);
+    Vec::from_iter(
+        run.findings
+            .lateness
+            .describe_stall()
+            .filter(|_| run.analysis.is_load_test() || has_failures),
+    )
 }
 
 fn worker_clock(worker: &Worker) -> Vec<String> {
@@ -597,7 +599,7 @@ fn worker_clock(worker: &Worker) -> Vec<String> {
         "the times of {} can be off by {error_ms} ms, too much to match outages to causes",
         worker.title()
     );
-    reason_if(worker.clock_error_us > LATENESS_MAX_US, text)
+    reason_if(worker.clock_error_us > STALL_MAX_US, text)
 }
 
 fn nothing_sent(run: &Evidence<'_>) -> Vec<String> {
@@ -616,6 +618,29 @@ fn nothing_sent(run: &Evidence<'_>) -> Vec<String> {
         .filter(is_silent)
         .map(|group| format!("group `{}` {text}", group.name))
         .collect()
+}
+
+/// In the runs whose length a benchmark chooses, `records` only protects the disks.
+fn records_not_sent(run: &Evidence<'_>) -> Vec<String> {
+    let analysis = run.analysis;
+    let has_ended = analysis.ending.time_us().is_some() && analysis.ending.early().is_none();
+    // The first benchmarks, recorded as 0.3.0, do not say that they chose the length of a run.
+    let version = analysis.run().and_then(|run| run.versions.get("chaos"));
+    let may_be_limit = analysis.load_test.chosen_end_us().is_some()
+        || version.is_some_and(|version| version == "0.3.0");
+    if !has_ended || may_be_limit {
+        return Vec::new();
+    }
+    let shortfall = |GroupFinding { name, totals, .. }: &GroupFinding| {
+        let planned = analysis.settings.group(name)?.profile.records?;
+        let sent = totals
+            .sent
+            .max(totals.ok + totals.failed + totals.indeterminate);
+        (sent < planned).then(|| {
+            format!("the load ended when group `{name}` had sent {sent} of its {planned} `records`")
+        })
+    };
+    run.findings.groups.iter().filter_map(shortfall).collect()
 }
 
 /// An audit that reached its own limit is reported by the metrics that depend on it.

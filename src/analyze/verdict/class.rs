@@ -12,7 +12,8 @@ pub(crate) enum Class {
     Interrupted,
     /// A client did not recover.
     Hang,
-    Damage(Damage),
+    /// A crash, harm to records or a client bug. It holds even if the measurements are incomplete.
+    Damage,
     /// chaos ran out of file descriptors or queue space, so the measurements are incomplete.
     GeneratorLimit,
     /// The measurements are incomplete for another reason, or the experiment was not the planned
@@ -41,27 +42,6 @@ pub(crate) enum Class {
     NotCovered,
 }
 
-/// What holds even if the measurements are incomplete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Damage {
-    Crash,
-    /// An application exited with code 0 and left work undone.
-    Exit,
-    Lost,
-    Skipped,
-    /// This and the next are damage only where idempotence or transactions should have prevented
-    /// it.
-    Reordered,
-    Duplicated,
-    /// A record is corrupt, or a transaction is not atomic.
-    Inconsistent,
-    ClientBug,
-    BrokenFlow,
-    FailedCheck,
-    /// An expectation about lost, duplicated, reordered, skipped or hanging records was not met.
-    Expectation,
-}
-
 /// In order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
@@ -85,7 +65,7 @@ impl Class {
             Self::Interrupted => Rank::Interrupted,
             Self::Hang if all.iter().any(|class| class.invalidates()) => Rank::Unreliable,
             Self::Hang => Rank::Hang,
-            Self::Damage(_) => Rank::Damage,
+            Self::Damage => Rank::Damage,
             Self::GeneratorLimit | Self::Invalid | Self::AppInvalid => Rank::Invalid,
             Self::GeneratorLate | Self::Unreliable | Self::NotTested => Rank::Unreliable,
             Self::NotWritten | Self::NotMet | Self::NotInjected => Rank::Fail,
@@ -117,7 +97,7 @@ impl Class {
     pub(crate) fn blames_client(self) -> bool {
         matches!(
             self,
-            Self::Aborted | Self::Hang | Self::Damage(_) | Self::NotWritten | Self::NotMet
+            Self::Aborted | Self::Hang | Self::Damage | Self::NotWritten | Self::NotMet
         )
     }
 

@@ -7,9 +7,11 @@ use super::Evidence;
 use super::checks::reason_if;
 use crate::analyze::apps::model::RejectedRecords;
 use crate::analyze::count::Count;
-use crate::analyze::problems::{Key, Problem};
+use crate::analyze::expect::Expected;
+use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
+use crate::analyze::problems::{Key, Kind, Problem};
 use crate::digits::counted;
-use crate::model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec};
+use crate::model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec, Window};
 
 const FAILED: MetricId = MetricId::Records(Fate::Failed);
 
@@ -29,18 +31,51 @@ impl Evidence<'_> {
         !has_planned_groups || self.process(client).is_none()
     }
 
-    /// Whether an expectation judges this metric for this client.
+    /// Whether expectations judge all that this metric counts of this client. One with a `window`
+    /// says nothing about the rest of the run.
     fn expects(&self, metric: MetricId, client: &str) -> bool {
-        let mut on_metric = self
+        self.covers_all(metric, client, |expected| expected.is_on(metric))
+    }
+
+    fn covers_all(
+        &self,
+        metric: MetricId,
+        client: &str,
+        is_relevant: impl Fn(&Expected) -> bool,
+    ) -> bool {
+        let mut windows = Vec::new();
+        for expected in self
             .analysis
             .expected
             .iter()
-            .filter(|expected| expected.is_on(metric));
-        on_metric.any(|expected| {
-            expected
+            .filter(|expected| is_relevant(expected))
+        {
+            if !expected
                 .group()
                 .map_or_else(|| self.is_in_total(metric, client), |group| group == client)
-        })
+            {
+                continue;
+            }
+            match expected.limited_window() {
+                None => return true,
+                Some(window) if !windows.contains(&window) => windows.push(window),
+                Some(_) => {}
+            }
+        }
+        let measured = MetricSource::of(self.analysis, self.findings);
+        let proven = |window: &Window| {
+            let key = MetricKey {
+                metric,
+                group: Some(client.to_owned()),
+                window: window.clone(),
+            };
+            match measured.value_of(&key, &[]) {
+                Ok(count) => count as u64,
+                Err(Unknown::AtLeast { count, .. }) => count,
+                Err(_) => 0,
+            }
+        };
+        !windows.is_empty() && windows.into_iter().map(proven).sum::<u64>() >= proven(&Window::Run)
     }
 
     fn allows_loss(&self, metric: MetricId, client: &str) -> bool {
@@ -48,13 +83,11 @@ impl Evidence<'_> {
     }
 
     fn expects_failures(&self, client: &str) -> bool {
-        self.expects(FAILED, client)
-            || self.expects(MetricId::RecordsFailedPercent, client)
-            || self
-                .analysis
-                .expected
-                .iter()
-                .any(|expected| expected.requires_failures(client))
+        self.covers_all(FAILED, client, |expected| {
+            expected.is_on(FAILED)
+                || expected.is_on(MetricId::RecordsFailedPercent)
+                || expected.requires_failures(client)
+        })
     }
 
     /// A benchmark closes its clients after the measured time, with whatever they still hold.
@@ -94,7 +127,7 @@ fn harmed(problem: &Problem) -> Option<(MetricId, &str, String)> {
 pub(super) fn lost(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     match harmed(problem) {
         Some((
-            metric @ (MetricId::Audited(Audited::Lost) | MetricId::Group(GroupMetric::OutputLost)),
+            metric @ (MetricId::Harmed(Kind::Lost) | MetricId::Group(GroupMetric::OutputLost)),
             name,
             records,
         )) => reason_if(
@@ -116,12 +149,16 @@ pub(super) fn skipped(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     )
 }
 
-/// The failures that a client reports, and its indeterminate records that the audit did not find.
+/// The failures that a client reports or logs, and its indeterminate records that the audit did not find.
 pub(super) fn failed(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     let Some((FAILED, name, records)) = harmed(problem) else {
         return Vec::new();
     };
-    let is_reported = run.process(name).is_none_or(|app| app.failed > Some(0));
+    let is_logged = run
+        .findings
+        .account(name)
+        .is_some_and(|account| account.logged_failures().is_some());
+    let is_reported = is_logged || run.process(name).is_none_or(|app| app.failed > Some(0));
     let is_allowed = run.expects_failures(name) || run.failed_only_when_cut_off(name);
     reason_if(
         is_reported && !is_allowed,
@@ -162,7 +199,7 @@ pub(super) fn rejected(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
 /// judge that.
 pub(super) fn duplicated(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     match harmed(problem) {
-        Some((metric @ MetricId::Audited(Audited::Duplicated), name, records)) => reason_if(
+        Some((metric @ MetricId::Harmed(Kind::Duplicated), name, records)) => reason_if(
             run.is_idempotent(name) && !run.expects(metric, name),
             format!("`{name}` duplicated {records}, despite idempotence"),
         ),
@@ -178,8 +215,7 @@ pub(super) fn duplicated(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
 }
 
 pub(super) fn reordered(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
-    let Some((metric @ MetricId::Audited(Audited::OutOfOrder), name, records)) = harmed(problem)
-    else {
+    let Some((metric @ MetricId::Harmed(Kind::Reordered), name, records)) = harmed(problem) else {
         return Vec::new();
     };
     reason_if(
@@ -201,7 +237,7 @@ pub(super) fn broken_flow(run: &Evidence<'_>, problem: &Problem) -> Vec<String> 
         .collect()
 }
 
-/// Only in a strict run, because the thresholds of these checkers have false positives.
+/// Only in a strict run. Any harm that a bug does has a check of its own.
 pub(super) fn client_bug(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
     reason_if(
         matches!(problem.key, Key::Bug(..)) && run.analysis.settings.is_strict(),

@@ -1,8 +1,8 @@
 //! Whether the namespace is what stopped a program. Its failure then says nothing about it, and
 //! one reason for UNKNOWN takes the place of those that blame it.
 
-use super::checks::NAMESPACE_DENIED;
-use super::{CheckSubject, Class, Damage, Evidence, Reason};
+use super::checks::{APP_CRASHED, APP_EXITED, CHECK_FAILED, FLOW_BROKEN, NAMESPACE_DENIED};
+use super::{CheckSubject, Class, Evidence, Reason};
 use crate::analyze::apps::model::App;
 use crate::analyze::problems::Key;
 use crate::record::course::DeniedRequests;
@@ -94,18 +94,15 @@ fn explanation(
 /// A denial leaves work undone. It does not lose, repeat or reorder what a broker has accepted.
 fn can_follow_a_denial(reason: &Reason, subject: CheckSubject<'_>, run: &Evidence<'_>) -> bool {
     match reason.code.class {
-        Class::Hang
-        | Class::NotTested
-        | Class::NotWritten
-        | Class::Damage(Damage::Crash | Damage::Exit | Damage::FailedCheck) => true,
+        Class::Hang | Class::NotTested | Class::NotWritten => true,
         Class::NotMet => matches!(subject, CheckSubject::Command(_)),
-        Class::Damage(Damage::BrokenFlow) => reason.problem.is_some_and(|position| {
+        Class::Damage if reason.code == FLOW_BROKEN => reason.problem.is_some_and(|position| {
             matches!(
                 run.problems[position].key,
                 Key::Flow(_, FindingKind::Missing)
             )
         }),
-        _ => false,
+        _ => [APP_CRASHED, APP_EXITED, CHECK_FAILED].contains(&reason.code),
     }
 }
 

@@ -437,3 +437,17 @@ fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang()
         );
     }
 }
+
+#[test]
+fn a_run_that_ends_before_its_records_are_sent_is_unknown() {
+    // 22 s at 100 records/s.
+    let with_records = |records: u64| {
+        let plan = IDEMPOTENT.replace(" }]", &format!(", records = {records} }}]"));
+        result(audited(run(&plan, 20), AuditCounts::default()))
+    };
+    assert_eq!(with_records(2_200), (Verdict::Pass, vec![]));
+    assert_eq!(
+        with_records(2_201),
+        (Verdict::Unknown, vec!["records_not_sent"])
+    );
+}

@@ -3,8 +3,10 @@
 use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::analyze::Analysis;
+use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::apps::model::App;
 use crate::clock::SECOND_US;
+use crate::digits::listed;
 use crate::record::apps::AppSecond;
 use crate::record::course::Effect;
 use crate::record::event::StepOutcome;
@@ -100,6 +102,23 @@ pub(super) fn app_without_work(
         format!(
             "`{name}` sent no Produce or Fetch request after the first step, so it is unknown \
              how it handles the faults"
+        ),
+    )
+}
+
+/// An application that has crashed or hangs could not meet the later faults, and has its own reason.
+pub(super) fn faults_not_tested(_: &Evidence<'_>, app: &App) -> Vec<String> {
+    let untested = app
+        .faults
+        .iter()
+        .filter(|(_, exposure)| **exposure == Exposure::NotTested);
+    let names = Vec::from_iter(untested.map(|(name, _)| format!("`{name}`")));
+    reason_if(
+        !names.is_empty() && !app.has_crashed() && app.stalls().is_empty(),
+        format!(
+            "`{}` was not tested by {}, during which it did none of the work that the fault is about",
+            app.name,
+            listed(&names)
         ),
     )
 }

@@ -11,13 +11,13 @@ use super::{ids, location};
 use crate::ids::TopicPartition;
 use crate::kafka::wire::log::RecordEntry;
 use crate::model::IdSource;
-use crate::record::effects::{Example, FindingKind, FlowFinding};
+use crate::record::effects::{Example, FindingKind, FlowFinding, LossEvent};
 
 const EXAMPLES_MAX: usize = 3;
 
 /// Maximum findings per kind. If there are more, they are merged across wider gaps.
 const FINDINGS_MAX: usize = 20;
-const GAP_MS: i64 = 3_000;
+pub(super) const GAP_MS: i64 = 3_000;
 
 /// Replayed timestamps can span weeks. Beyond this many distinct seconds, a record joins the
 /// nearest earlier second.
@@ -60,8 +60,8 @@ impl FindingSpan {
 
 #[derive(Debug, Default)]
 pub(super) struct FlowFindings {
-    /// By kind and second.
-    spans: BTreeMap<FindingKind, BTreeMap<i64, FindingSpan>>,
+    /// By kind, the event at which they were lost, and second.
+    spans: BTreeMap<(FindingKind, Option<LossEvent>), BTreeMap<i64, FindingSpan>>,
     /// The time of the last surplus output, by the second of its input.
     repeats: BTreeMap<i64, i32>,
 }
@@ -70,8 +70,13 @@ pub(super) struct FlowFindings {
 pub(super) type ExampleSlots = BTreeMap<u32, Vec<usize>>;
 
 impl FlowFindings {
-    fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut FindingSpan {
-        let seconds = self.spans.entry(kind).or_default();
+    fn count(
+        &mut self,
+        kind: FindingKind,
+        lost_at: Option<LossEvent>,
+        at_ms: Option<i32>,
+    ) -> &mut FindingSpan {
+        let seconds = self.spans.entry((kind, lost_at)).or_default();
         let second = second_in(seconds, at_ms.unwrap_or(0));
         let span = seconds.entry(second).or_default();
         span.widen(1, at_ms.map(|ms| (ms.into(), ms.into())));
@@ -79,7 +84,17 @@ impl FlowFindings {
     }
 
     pub(super) fn add(&mut self, kind: FindingKind, at_ms: Option<i32>, slot: u32) {
-        let slots = &mut self.count(kind, at_ms).slots;
+        self.add_input(kind, None, at_ms, slot);
+    }
+
+    pub(super) fn add_input(
+        &mut self,
+        kind: FindingKind,
+        lost_at: Option<LossEvent>,
+        at_ms: Option<i32>,
+        slot: u32,
+    ) {
+        let slots = &mut self.count(kind, lost_at, at_ms).slots;
         if slots.len() < EXAMPLES_MAX {
             slots.push(slot);
         }
@@ -92,7 +107,7 @@ impl FlowFindings {
     }
 
     pub(super) fn add_output(&mut self, at_ms: Option<i32>, example: impl FnOnce() -> Example) {
-        let outputs = &mut self.count(FindingKind::WithoutInput, at_ms).outputs;
+        let outputs = &mut self.count(FindingKind::WithoutInput, None, at_ms).outputs;
         if outputs.len() < EXAMPLES_MAX {
             outputs.push(example());
         }
@@ -101,7 +116,7 @@ impl FlowFindings {
     pub(super) fn finish(self) -> (Vec<FlowFinding>, ExampleSlots) {
         let mut findings = Vec::new();
         let mut wanted = ExampleSlots::new();
-        for (kind, seconds) in self.spans {
+        for ((kind, lost_at), seconds) in self.spans {
             let mut spans = merged(seconds.into_values(), GAP_MS);
             let mut gap_ms = GAP_MS;
             while spans.len() > FINDINGS_MAX {
@@ -133,6 +148,7 @@ impl FlowFindings {
                     first_ms,
                     last_ms,
                     repeated_ms,
+                    lost_at,
                     examples: outputs,
                 });
             }

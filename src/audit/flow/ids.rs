@@ -32,7 +32,7 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
 
 /// A client can copy the ID header from the record that it was processing to the output of another.
 /// So that header counts only in a record without any other ID.
-fn generated(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)) {
+pub(crate) fn generated_ids(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)) {
     let headers = || {
         entry
             .headers
@@ -66,7 +66,7 @@ pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordI
         .get(ID_HEADER)
         .and_then(|header| RecordId::all_in(header).next());
     if id.is_none() {
-        generated(seed, entry, &mut |found| _ = id.get_or_insert(found));
+        generated_ids(seed, entry, &mut |found| _ = id.get_or_insert(found));
     }
     id
 }
@@ -150,7 +150,7 @@ pub(super) fn of_output(
     found: &mut dyn FnMut(Id),
 ) {
     match source {
-        IdSource::Generated => generated(seed, entry, &mut |id| found(Id::Generated(id))),
+        IdSource::Generated => generated_ids(seed, entry, &mut |id| found(Id::Generated(id))),
         _ => {
             if let Some(item) = of_input(source, seed, partition, entry) {
                 found(item);

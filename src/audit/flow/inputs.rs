@@ -1,6 +1,6 @@
 //! The inputs of a flow in log order, with an index from ID to input. No I/O.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use rustc_hash::FxHashMap;
 
@@ -32,6 +32,8 @@ pub(super) enum InputState {
     Unseen,
     /// The application read other partitions of the topic, so this input is not waiting for it.
     Unassigned,
+    /// The application has passed it on to a topic of its own, where it still waits.
+    Deferred,
     DeadLettered,
     /// It does not meet the flow's condition.
     Filtered,
@@ -91,6 +93,10 @@ pub(super) struct Inputs {
     keys: FxHashMap<u64, u16>,
     has_untracked_keys: bool,
     pub(super) repeated: u64,
+    /// The commits at exits that the partition being read has not reached yet, the lowest offset last.
+    commits_ahead: Vec<(i64, i64)>,
+    /// For each commit at an exit: the slots of its partition below it, and the time of the exit.
+    committed_at_exits: Vec<(Range<usize>, i64)>,
 }
 
 impl Inputs {
@@ -127,9 +133,20 @@ impl Inputs {
             } else {
                 InputState::Unseen
             });
+            self.pass_commits(i64::MAX);
+            let commits = readers
+                .commits_at_exits
+                .get(partition)
+                .into_iter()
+                .flatten();
+            self.commits_ahead = commits
+                .rev()
+                .map(|(offset, at_ms)| (*offset, *at_ms))
+                .collect();
             self.partition = Some((partition.clone(), position.copied()));
             self.partition_starts.push(self.list.len());
         }
+        self.pass_commits(offset);
         match self
             .partition
             .as_ref()
@@ -147,6 +164,40 @@ impl Inputs {
                 ..
             }) if offset < fetched => InputState::Fetched,
             Ok(_) => InputState::Unread,
+        }
+    }
+
+    /// The inputs so far lie below the commits up to this offset.
+    fn pass_commits(&mut self, offset: i64) {
+        while let Some((_, at_ms)) = self.commits_ahead.pop_if(|(commit, _)| *commit <= offset) {
+            let start = self.partition_starts.last().copied().unwrap_or(0);
+            self.committed_at_exits
+                .push((start..self.list.len(), at_ms));
+        }
+    }
+
+    /// The inputs without an output that directly precede a commit at an exit, with the time of the
+    /// first such exit. An application that drops superseded records keeps the last one.
+    pub(super) fn unwritten_at_exits(&mut self) -> FxHashMap<u32, i64> {
+        self.pass_commits(i64::MAX);
+        let mut unwritten = FxHashMap::default();
+        for (slots, at_ms) in &self.committed_at_exits {
+            for slot in slots
+                .clone()
+                .rev()
+                .take_while(|slot| self.list[*slot].outputs == 0)
+            {
+                let first_ms = unwritten.entry(slot as u32).or_insert(*at_ms);
+                *first_ms = (*at_ms).min(*first_ms);
+            }
+        }
+        unwritten
+    }
+
+    pub(super) fn defer(&mut self, slot: u32) {
+        let input = &mut self.list[slot as usize];
+        if matches!(input.state, InputState::Passed | InputState::Fetched) {
+            input.state = InputState::Deferred;
         }
     }
 

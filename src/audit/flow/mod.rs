@@ -10,27 +10,39 @@ mod order;
 mod readers;
 #[cfg(test)]
 mod tests;
+mod topics;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use self::findings::FlowFindings;
 pub(crate) use self::findings::PendingExamples;
+use self::findings::{FlowFindings, GAP_MS};
 use self::ids::Id;
-pub(crate) use self::ids::{generated_id, has_id, stale_ids};
+pub(crate) use self::ids::{generated_id, generated_ids, has_id, stale_ids};
 use self::inputs::{InputState, Inputs, NO_TIME};
 use self::order::{KeyOrder, Position};
 pub(crate) use self::readers::{AppProgress, ReadPosition, Readers, on_path};
+pub(crate) use self::topics::names_dead_letters;
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::step_marker::StepMarker;
 use crate::masking::{Masked, Masker};
 use crate::model::{FlowSpec, IdSource, InputCondition};
-use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
+use crate::ordering::Order;
+use crate::record::effects::{
+    Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome, LossEvent, LossEventKind,
+};
 use crate::record::histogram::LatencyHistogram;
+
+/// Fewer inputs do not prove a flow.
+const PROOF_INPUTS_MIN: usize = 10;
+
+/// The outputs of inputs that are this close in time can be written in either order.
+const OUTPUT_ORDER_MS: i32 = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct FlowSetup {
@@ -43,6 +55,9 @@ pub(crate) struct FlowSetup {
     pub(crate) stale: FxHashSet<u64>,
     /// Knows the secrets that the applications were given, which their records can hold.
     pub(crate) masker: Masker,
+    /// Those of the readers' other outputs in which any ID is set aside. In the rest, a record needs
+    /// the headers of a dead letter.
+    pub(crate) set_aside: BTreeSet<TopicName>,
 }
 
 #[derive(Debug)]
@@ -77,6 +92,10 @@ struct FlowTally {
     out_of_order: u64,
     /// Outputs that have their input's timestamp, as in Kafka Streams.
     copied_timestamps: u64,
+    /// Outputs with the headers of a dead letter.
+    dead_letters: u64,
+    /// The topics in which a waiting record names no input.
+    unidentified: BTreeSet<TopicName>,
 }
 
 fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
@@ -212,6 +231,7 @@ impl FlowCheck {
             self.order = KeyOrder::default();
         }
         self.tally.outputs += 1;
+        self.tally.dead_letters += u64::from(topics::is_dead_letter(entry));
         self.look_up_record(source, partition, entry);
         let at_ms = self.time_ms(entry);
         if self.named.is_empty() {
@@ -299,6 +319,116 @@ impl FlowCheck {
         }
     }
 
+    /// The other topics that can show what became of an input without an output. Empty if every
+    /// input has one.
+    pub(crate) fn side_topics(&self) -> BTreeSet<TopicName> {
+        let mut inputs = self.inputs.all();
+        let lacks_outputs = inputs.any(|(_, input, outputs, _)| {
+            outputs == 0
+                && !matches!(
+                    input.state,
+                    InputState::Unread | InputState::Filtered | InputState::DeadLettered
+                )
+        });
+        // An offset identifies a record only in its own topic.
+        if !lacks_outputs || self.setup.spec.input_id == IdSource::Offset {
+            return BTreeSet::new();
+        }
+        let Readers {
+            deferred,
+            other_outputs,
+            ..
+        } = &self.setup.readers;
+        let mut topics = other_outputs.clone();
+        topics.extend(deferred.keys().map(|partition| partition.topic.clone()));
+        topics
+    }
+
+    /// A record of one of the [`Self::side_topics`].
+    pub(crate) fn side_record(
+        &mut self,
+        source: &IdSource,
+        partition: &TopicPartition,
+        entry: &RecordEntry<'_>,
+    ) {
+        match self.setup.readers.deferred.get(partition).copied() {
+            Some(waiting_from) if entry.record.offset >= waiting_from => {
+                self.look_up_record(source, partition, entry);
+                if self.named.is_empty() {
+                    self.tally.unidentified.insert(partition.topic.clone());
+                }
+                for slot in &self.named {
+                    self.inputs.defer(*slot);
+                }
+            }
+            Some(_) => {}
+            None if self.setup.set_aside.contains(&partition.topic)
+                || topics::is_dead_letter(entry) =>
+            {
+                self.dead_letter(source, partition, entry);
+            }
+            None => {}
+        }
+    }
+
+    /// Whether every input that the application had finished before this time has an output. Its
+    /// outputs show how far that is, because it may have committed inputs that a fault then lost.
+    pub(crate) fn proves_flow(&mut self, until_ms: i64) -> bool {
+        self.inputs.infer_passed();
+        let early = || {
+            self.inputs.all().filter_map(|(_, input, outputs, _)| {
+                let at_ms = input
+                    .time_ms()
+                    .filter(|at_ms| i64::from(*at_ms) < until_ms)?;
+                Some((at_ms, input.state, outputs > 0))
+            })
+        };
+        let processed_ms = || {
+            early()
+                .filter(|(_, _, has_output)| *has_output)
+                .map(|(at_ms, ..)| at_ms)
+        };
+        let Some(last_ms) = processed_ms().max() else {
+            return false;
+        };
+        let is_any_absent = early().any(|(at_ms, state, has_output)| {
+            !has_output
+                && state == InputState::Passed
+                && at_ms < last_ms.saturating_sub(OUTPUT_ORDER_MS)
+        });
+        self.gaps.is_empty()
+            && self.tally.dead_letters == 0
+            && processed_ms().count() >= PROOF_INPUTS_MIN
+            && !is_any_absent
+    }
+
+    /// By slot. Errors that follow each other closely are one event.
+    fn loss_events(&mut self) -> FxHashMap<u32, LossEvent> {
+        let errors = self.setup.readers.errors.iter();
+        let mut rejected = Vec::from_iter(
+            errors.filter_map(|(id, at_ms)| Some((*at_ms, self.inputs.find(Id::Generated(*id))?))),
+        );
+        rejected.order_by_key(|(at_ms, _)| *at_ms);
+        let mut events = FxHashMap::default();
+        for series in rejected.chunk_by(|earlier, later| later.0 - earlier.0 <= GAP_MS) {
+            let event = LossEvent {
+                event: LossEventKind::Rejection,
+                at_ms: series[0].0,
+            };
+            events.extend(series.iter().map(|(_, slot)| (*slot, event)));
+        }
+        for (slot, at_ms) in self.inputs.unwritten_at_exits() {
+            events.insert(
+                slot,
+                LossEvent {
+                    event: LossEventKind::Exit,
+                    at_ms,
+                },
+            );
+        }
+        events
+    }
+
     /// Some outputs may not have been seen, so an input without one is not known to be missing.
     pub(crate) fn note_gap(&mut self, why: String) {
         self.gaps.push(why);
@@ -308,11 +438,16 @@ impl FlowCheck {
     pub(crate) fn finish(mut self) -> (FlowOutcome, PendingExamples) {
         self.inputs.infer_passed();
         let has_no_match = self.tally.outputs > 0 && self.tally.without_input == self.tally.outputs;
-        let behind = self
-            .setup
-            .readers
-            .behind
-            .first()
+        let Readers {
+            behind, deferred, ..
+        } = &self.setup.readers;
+        let is_identified = |topic: &TopicName| {
+            deferred.keys().any(|partition| partition.topic == *topic)
+                && !self.tally.unidentified.contains(topic)
+        };
+        let behind = behind
+            .iter()
+            .find(|topic| !is_identified(topic))
             .filter(|_| self.inputs.has_missing());
         if let Some(topic) = behind {
             self.gaps.push(format!(
@@ -349,7 +484,10 @@ impl FlowCheck {
             p99_ms: p99_ms.min(max_ms),
             max_ms,
         });
-        let unread_from_ms = self.first_unread_ms();
+        let unread_from_ms = self
+            .times_ms(&[InputState::Unread, InputState::Unseen])
+            .min();
+        let before_start_until_ms = self.times_ms(&[InputState::BeforeStart]).max();
         let (findings, wanted) = self.findings.finish();
         let examples = PendingExamples {
             inputs: self.inputs,
@@ -364,18 +502,20 @@ impl FlowCheck {
                 findings,
                 unknown,
                 unread_from_ms,
+                before_start_until_ms,
             },
             examples,
         )
     }
 
-    fn first_unread_ms(&self) -> Option<i64> {
-        let unread = self.inputs.all().filter(|(_, input, outputs, _)| {
-            *outputs == 0 && matches!(input.state, InputState::Unread | InputState::Unseen)
-        });
-        unread
+    /// Of the inputs without an output that have one of these states.
+    fn times_ms(&self, states: &[InputState]) -> impl Iterator<Item = i64> {
+        let selected = self
+            .inputs
+            .all()
+            .filter(|(_, input, outputs, _)| *outputs == 0 && states.contains(&input.state));
+        selected
             .filter_map(|(_, input, ..)| input.time_ms())
-            .min()
             .map(i64::from)
     }
 
@@ -397,10 +537,17 @@ impl FlowCheck {
             mut unexpected,
         ] = [0; 6];
         let has_condition = self.usable_condition().is_some();
+        let loss_events = self.loss_events();
         for (slot, input, outputs, sends) in self.inputs.all() {
             let mut find = |kind, count: &mut u64| {
                 *count += 1;
-                self.findings.add(kind, input.time_ms(), slot);
+                let lost_at = if kind == FindingKind::Missing {
+                    loss_events.get(&slot).copied()
+                } else {
+                    None
+                };
+                self.findings
+                    .add_input(kind, lost_at, input.time_ms(), slot);
             };
             delivered += u64::from(outputs > 0);
             match (outputs, input.state) {
@@ -416,7 +563,7 @@ impl FlowCheck {
                 }
                 (0, InputState::Passed | InputState::Fetched) => unconfirmed += 1,
                 (0, InputState::Unassigned) => self.tally.unassigned += 1,
-                (0, InputState::Unread | InputState::Unseen) => unread += 1,
+                (0, InputState::Unread | InputState::Unseen | InputState::Deferred) => unread += 1,
                 (0, InputState::BeforeStart) => before_start += 1,
                 _ if outputs > sends.all => {
                     surplus += outputs - sends.all;

@@ -3,7 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
+use super::topics::is_changelog;
 use crate::ids::{TopicName, TopicPartition};
+use crate::load::id::RecordId;
 use crate::ordering::CollectTree;
 use crate::record::effects::{AppTopics, upstream_of};
 
@@ -23,6 +27,20 @@ pub(crate) struct AppProgress {
     pub(crate) behind: BTreeSet<TopicName>,
     /// The topics that it has written to.
     pub(crate) outputs: BTreeSet<TopicName>,
+    /// The first offset that waits in each partition that it both writes and reads.
+    pub(crate) read_back: BTreeMap<TopicPartition, i64>,
+    /// The offsets that it had committed when a process ended, each with that time in milliseconds of the run.
+    pub(crate) commits_at_exits: BTreeMap<TopicPartition, BTreeMap<i64, i64>>,
+    /// When an output of each input last got an error.
+    pub(crate) errors: FxHashMap<RecordId, i64>,
+}
+
+impl AppProgress {
+    pub(crate) fn reads(&self, topic: &TopicName) -> bool {
+        self.positions
+            .keys()
+            .any(|partition| partition.topic == *topic)
+    }
 }
 
 /// Leaves out the applications that only share a flow's input. If no reader of it is seen to feed
@@ -63,6 +81,14 @@ pub(crate) struct Readers {
     pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Intermediate topics, such as repartition topics, that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
+    /// The topics that a reader both writes and reads, such as retry topics, with the first offset
+    /// that still waits in each partition.
+    pub(crate) deferred: BTreeMap<TopicPartition, i64>,
+    /// The topics that a reader writes and does not read, apart from the flow's own.
+    pub(crate) other_outputs: BTreeSet<TopicName>,
+    /// See [`AppProgress`] for these two.
+    pub(crate) commits_at_exits: BTreeMap<TopicPartition, BTreeMap<i64, i64>>,
+    pub(crate) errors: FxHashMap<RecordId, i64>,
 }
 
 impl Readers {
@@ -96,6 +122,7 @@ impl Readers {
             );
             if !own.is_empty() {
                 readers.apps.push(app.clone());
+                readers.add_side_topics(from, progress, &is_end);
             }
             for (partition, position) in own {
                 let slowest = readers
@@ -108,6 +135,33 @@ impl Readers {
             }
         }
         readers
+    }
+
+    fn add_side_topics(
+        &mut self,
+        from: &TopicName,
+        progress: &AppProgress,
+        is_end: impl Fn(&TopicName) -> bool,
+    ) {
+        for topic in progress
+            .outputs
+            .iter()
+            .filter(|topic| *topic != from && !is_end(topic) && !is_changelog(topic))
+        {
+            let mut read_back = progress.read_back.clone();
+            read_back.retain(|partition, _| partition.topic == *topic);
+            if read_back.is_empty() {
+                self.other_outputs.insert(topic.clone());
+            }
+            self.deferred.append(&mut read_back);
+        }
+        for (partition, commits) in &progress.commits_at_exits {
+            self.commits_at_exits
+                .entry(partition.clone())
+                .or_default()
+                .extend(commits);
+        }
+        self.errors.extend(&progress.errors);
     }
 }
 

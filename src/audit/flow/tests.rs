@@ -92,6 +92,7 @@ fn setup(source: &str, position: Option<ReadPosition>) -> FlowSetup {
         origin_ms: 0,
         readers,
         stale: FxHashSet::default(),
+        set_aside: Default::default(),
         masker: Masker::default(),
     }
 }
@@ -486,5 +487,64 @@ fn the_lines_of_a_command_are_inputs_without_a_time() {
             id: Some("3".into()),
             place: "line 4".to_owned()
         }]
+    );
+}
+
+/// Thirty inputs, 100 ms apart, which the application has all committed.
+fn proves_flow(has_output: impl Fn(u64) -> bool, header: &str, first_fault_ms: i64) -> bool {
+    let record = |number| format!("k {}", id(number));
+    let mut check = FlowCheck::new(setup("generated", committed(30)));
+    Log((0..30).map(record).collect()).visit(0, |entry| _ = check.input(&partition("in"), entry));
+    let outputs = (0..30).filter(|number| has_output(*number));
+    Log(outputs.map(|number| record(number) + header).collect()).visit(0, |entry| {
+        check.output(&IdSource::Generated, &partition("out"), entry);
+    });
+    check.proves_flow(first_fault_ms)
+}
+
+#[test]
+fn the_outputs_before_the_first_fault_prove_a_flow() {
+    assert!(proves_flow(|_| true, "", 3_000));
+    assert!(
+        proves_flow(|number| number != 25, "", 2_000),
+        "a loss during the faults"
+    );
+    assert!(!proves_flow(|number| number != 5, "", 3_000), "a filter");
+    assert!(!proves_flow(|_| true, "", 900), "nine inputs");
+    assert!(
+        !proves_flow(|_| true, " kafka_dlt-exception=x", 3_000),
+        "dead letters"
+    );
+}
+
+#[test]
+fn an_input_waits_after_the_committed_offset_of_a_retry_topic() {
+    let mut setup = setup("generated", committed(4));
+    setup.readers.deferred.insert(partition("retry"), 1);
+    let mut check = FlowCheck::new(setup);
+    Log::of(FOUR).visit(0, |entry| _ = check.input(&partition("in"), entry));
+    Log::of("x #0; x #3").visit(0, |entry| {
+        check.output(&IdSource::Generated, &partition("out"), entry);
+    });
+    Log::of("x #1; x #2").visit(0, |entry| {
+        check.side_record(&IdSource::Generated, &partition("retry"), entry);
+    });
+    assert_eq!(counts(&check.finish().0), "delivered=2 missing=1 unread=1");
+}
+
+#[test]
+fn only_the_last_inputs_before_a_commit_were_lost_at_an_exit() {
+    let mut setup = setup("generated", committed(4));
+    setup
+        .readers
+        .commits_at_exits
+        .insert(partition("in"), [(3, 700)].into());
+    let findings = check(setup, FOUR, "x #1; x #3", "").findings;
+    let found = findings
+        .iter()
+        .map(|finding| (finding.first_ms, finding.lost_at.map(|lost| lost.at_ms)));
+    assert_eq!(
+        Vec::from_iter(found),
+        [(Some(0), None), (Some(200), Some(700))]
     );
 }

@@ -381,9 +381,15 @@ impl KafkaProxy {
         Ok(fired.map(|fired| fired.min(hits)))
     }
 
+    /// The rule of the last `protocol` step, and how often a fault was applied since.
+    pub(crate) fn step_rule(&self) -> Option<(Rule, u64)> {
+        let rule = self.faults.rules().step_rule()?;
+        Some((rule, self.faults.hits.load(Ordering::Relaxed)))
+    }
+
     /// Whether no protocol fault or link fault is active.
     pub(crate) fn is_undisturbed(&self) -> bool {
-        !self.faults.rules().has_step_rule()
+        self.faults.rules().step_rule().is_none()
             && self
                 .config
                 .links

@@ -9,7 +9,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
+use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -17,16 +18,21 @@ use tokio::time::{sleep, timeout};
 
 use super::output::{LINE_BYTES_MAX, OutputLog};
 use super::{failed, verifiable};
+use crate::audit::committed::CommittedReader;
+use crate::audit::flow::AppProgress;
 use crate::clock::{Clock, Moment};
 use crate::digits::counted;
 use crate::engine::EngineError;
+use crate::engine::effects::Flows;
 use crate::engine::launcher::{LaunchEnv, Process, ProcessHandle};
 use crate::engine::program_proxy::DeniedWrite;
+use crate::engine::sent_outputs::SentOutputs;
 use crate::engine::traffic::Wire;
 use crate::judge::Input;
-use crate::kafka::proxy::Membership;
+use crate::kafka::proxy::{Fault, Membership, Rule};
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
+use crate::ordering::CollectTree;
 use crate::record::apps::{Exit, ProcessState};
 
 const ACTS_MAX: usize = 16;
@@ -70,6 +76,19 @@ pub(super) struct App {
     /// Gets the group member that a restarted process has left behind.
     pub(super) abandoned_members: OnceLock<mpsc::UnboundedSender<Membership>>,
     denied_write: Arc<DeniedWrite>,
+    outputs: Arc<SentOutputs>,
+    /// Known once the load has started.
+    pub(super) flow_search: OnceLock<FlowSearch>,
+}
+
+/// What an application needs to find its flows during the run.
+#[derive(Debug)]
+pub(super) struct FlowSearch {
+    pub(super) flows: Arc<Flows>,
+    pub(super) reader: CommittedReader,
+    pub(super) steady: Moment,
+    /// A flow belongs to those of them that write its output.
+    pub(super) apps: Vec<(String, Wire)>,
 }
 
 impl App {
@@ -78,7 +97,7 @@ impl App {
         wire: Wire,
         env: LaunchEnv,
         output: &Path,
-        denied_write: Arc<DeniedWrite>,
+        (denied_write, outputs): (Arc<DeniedWrite>, Arc<SentOutputs>),
         clock: &Clock,
         runtime: &Handle,
     ) -> Self {
@@ -98,6 +117,8 @@ impl App {
             has_cut_event: AtomicBool::new(false),
             abandoned_members: OnceLock::new(),
             denied_write,
+            outputs,
+            flow_search: OnceLock::new(),
         }
     }
 
@@ -143,6 +164,35 @@ impl App {
         let hint = "to allow that, add --allow-writes; to give the run a topic of that name, move \
                     it from `existing-topics` to a [[topic]]";
         failed(&self.spec, format!("{what}\n  {hint}"), true)
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.live_instances().is_empty()
+    }
+
+    /// Its times count from `steady`.
+    pub(super) fn progress(&self, steady: Moment) -> AppProgress {
+        let run_ms = |at: Moment| at.micros_from(steady) / 1_000;
+        let errors = self
+            .outputs
+            .errors()
+            .into_iter()
+            .map(|(id, at)| (id, run_ms(at)))
+            .collect();
+        let tracker = self.wire.tracker();
+        let mut commits_at_exits = BTreeMap::new();
+        for (partition, commits) in tracker.commits_at_exits() {
+            let commits = commits.into_iter().map(|(offset, at)| (offset, run_ms(at)));
+            commits_at_exits.insert(partition, commits.collect_tree());
+        }
+        AppProgress {
+            positions: tracker.positions(),
+            outputs: tracker.outputs(),
+            read_back: tracker.read_back(),
+            commits_at_exits,
+            errors,
+            ..AppProgress::default()
+        }
     }
 
     pub(super) fn size(&self) -> u32 {
@@ -291,6 +341,8 @@ impl App {
         let is_finished =
             (self.spec.is_job && code == Some(0)) || self.is_ending.load(Ordering::Relaxed);
         let is_restarted = may_restart && !is_planned && !is_finished;
+        // An application may stop after a send that can never succeed, as Kafka Streams does.
+        let is_planned = is_planned || (!is_restarted && self.wire.tracker().may_stop(instance));
         let logged_error = output
             .recent
             .hidden_error(self.clock.now())
@@ -458,6 +510,76 @@ impl Members for App {
 
     fn uses(&self, feature: Feature) -> bool {
         self.wire.tracker().has_used(feature)
+    }
+
+    fn has_committed(&self) -> Result<(), String> {
+        let is_running = self.is_running();
+        match self.wire.tracker().uncommitted_partition() {
+            Some(partition) if is_running => {
+                Err(format!("has committed no offset for {partition}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn has_met_fault(&self, since: Moment) -> Result<(), String> {
+        if !self.is_running() {
+            return Ok(());
+        }
+        // The proxy takes the tracker's lock while it holds that of its rules.
+        let step_rule = self.wire.step_rule();
+        let tracker = self.wire.tracker();
+        let can_hit = |rule: &Rule| match rule.only_api() {
+            _ if rule.fault == Fault::Reject && !self.outputs.has_flow_topics() => false,
+            Some(api) if api == ApiKey::Produce as i16 && tracker.has_used(Feature::OnlyReads) => {
+                false
+            }
+            api => api.is_none_or(|api| tracker.has_sent(api)),
+        };
+        match step_rule {
+            Some((rule, 0)) if can_hit(&rule) => {
+                Err("has sent no request that the fault applies to".to_owned())
+            }
+            Some((_, 1..)) => Ok(()),
+            _ if tracker.has_worked_since(since) => Ok(()),
+            _ => Err("has had no work".to_owned()),
+        }
+    }
+
+    fn find_flow_topics(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Some(FlowSearch {
+                flows,
+                reader,
+                steady,
+                apps,
+            }) = self.flow_search.get()
+            else {
+                return;
+            };
+            let name = &self.spec.name;
+            let mut readings = BTreeMap::new();
+            for (app, wire) in apps {
+                let tracker = wire.tracker();
+                let progress = AppProgress {
+                    positions: tracker.positions(),
+                    outputs: tracker.outputs(),
+                    read_back: tracker.read_back(),
+                    ..AppProgress::default()
+                };
+                readings.insert(app.clone(), progress);
+            }
+            flows
+                .infer(
+                    name,
+                    &readings,
+                    reader,
+                    self.clock.unix_us_of(*steady) / 1_000,
+                )
+                .await;
+            self.outputs
+                .set_flow_topics(flows.outputs_of(name, &readings));
+        })
     }
 
     fn act(self: Arc<Self>, instance: u32, act: Act) -> Result<Confirmation, ActError> {

@@ -5,10 +5,12 @@
 
 mod actions;
 mod app;
+mod backpressure;
 pub(super) mod output;
 mod outside_state;
 mod resources;
 pub(super) mod settle;
+mod start;
 mod verifiable;
 mod witness;
 
@@ -23,16 +25,18 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use self::actions::RuleExecutor;
-use self::app::App;
+use self::app::{App, FlowSearch};
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
-use super::effects::FlowWorkload;
+use super::effects::{self, FlowWorkload};
 use super::launcher::security::{self, ProgramAccess};
 use super::launcher::{self, LaunchEnv};
+use super::sent_outputs::SentOutputs;
 use super::traffic::{self, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Remarks, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
+use crate::audit::committed::CommittedReader;
 use crate::clock::{Clock, Moment};
 use crate::cluster::compose::{Definition, Project, Unusable};
 use crate::cluster::daemon::Daemon;
@@ -61,8 +65,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 struct Apps<'a> {
     plan: &'a Scenario,
-    /// Why the applications started on a cluster that was not ready.
-    not_ready: OnceLock<String>,
+    /// About what was not ready at the start.
+    warnings: Mutex<Vec<String>>,
+    reader: OnceLock<CommittedReader>,
     shared: Arc<SharedState>,
     launched: OnceLock<Vec<Arc<App>>>,
     thread: Mutex<Option<TaskThread>>,
@@ -72,21 +77,20 @@ struct Apps<'a> {
 
 /// The applications, and then the flows, checks and helpers around them.
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    let shared = Arc::<SharedState>::default();
+    let shared = Arc::new(SharedState::new(plan));
     let mut workloads = Workloads::new();
     if !plan.apps.is_empty() {
         workloads.push(Ok(Box::new(Apps {
             plan,
-            not_ready: OnceLock::new(),
+            warnings: Mutex::default(),
+            reader: OnceLock::new(),
             shared: Arc::clone(&shared),
             launched: OnceLock::new(),
             thread: Mutex::default(),
             projects: Mutex::default(),
         })));
     }
-    if plan.effects.is_empty() {
-        shared.drivers_stopped.cancel();
-    } else {
+    if !plan.apps.is_empty() || !plan.effects.is_empty() {
         workloads.push(Ok(Box::new(FlowWorkload::new(plan, shared))));
     }
     workloads
@@ -224,6 +228,34 @@ impl Apps<'_> {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
 
+    /// Starts what needs the times of the load, or its producers.
+    fn follow_load(&self, context: &EngineContext, thread: &TaskThread) {
+        let paced = self
+            .plan
+            .producers
+            .iter()
+            .filter(|group| group.profile.has_backpressure);
+        let paced = Vec::from_iter(paced.flat_map(|group| &group.topics));
+        for app in self.launched() {
+            if let Some(reader) = self.reader.get() {
+                app.flow_search.get_or_init(|| FlowSearch {
+                    flows: Arc::clone(&self.shared.flows),
+                    reader: reader.clone(),
+                    steady: context.steady,
+                    apps: self.shared.apps.get().cloned().unwrap_or_default(),
+                });
+            }
+            for &topic in &paced {
+                thread.runtime.spawn(backpressure::follow(
+                    Arc::clone(app),
+                    topic.clone(),
+                    Arc::clone(&context.ledger),
+                    context.clock.clone(),
+                ));
+            }
+        }
+    }
+
     async fn create(
         &self,
         index: usize,
@@ -264,6 +296,7 @@ impl Apps<'_> {
         // The trials of a hunt have a namespace. Those without rules show where rules can fire.
         let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
         let denied_write = Arc::default();
+        let outputs = Arc::new(SentOutputs::new(self.plan.seed));
         let (triggers, triggered) = mpsc::unbounded_channel();
         let mut config = ProxyConfig {
             subnet: env.project.as_ref().and_then(|project| project.subnet),
@@ -277,6 +310,7 @@ impl Apps<'_> {
                 context,
                 &spec.name,
                 Arc::clone(&denied_write),
+                Arc::clone(&outputs),
             )
         };
         if self.plan.access_of(&spec.name).uses_names {
@@ -322,7 +356,7 @@ impl Apps<'_> {
             wire,
             env,
             output,
-            denied_write,
+            (denied_write, outputs),
             clock,
             &thread.runtime,
         ));
@@ -534,8 +568,9 @@ impl Workload for Apps<'_> {
             if self.plan.existing.is_none()
                 && let Err(reason) = witness().ready(&members).await
             {
-                self.not_ready
-                    .get_or_init(|| format!("the applications started although {reason}"));
+                self.warnings
+                    .lock()
+                    .push(format!("the applications started although {reason}"));
             }
             for broker in brokers() {
                 drop(
@@ -565,10 +600,20 @@ impl Workload for Apps<'_> {
                     app.wire.apply(Input::DriversFinished);
                 }
             });
+            let started = async {
+                join_all(apps.iter().map(App::start_all)).await;
+                start::await_positions(self.plan, &apps, context.clock).await
+            };
             tokio::select! {
-                _ = join_all(apps.iter().map(App::start_all)) => {}
+                warning = started => self.warnings.lock().extend(warning),
                 error = first_refusal(&apps) => return Err(error),
             }
+            let wires = apps
+                .iter()
+                .map(|app| (app.spec.name.clone(), app.wire.clone()));
+            self.shared.apps.get_or_init(|| wires.collect());
+            self.reader
+                .get_or_init(|| effects::reader(self.plan, context));
             self.launched.get_or_init(|| apps);
             *self.thread.lock() = Some(thread);
             Ok(())
@@ -605,7 +650,7 @@ impl Workload for Apps<'_> {
             share: None,
         };
         run.groups.extend(self.plan.apps.iter().map(info));
-        run.warnings.extend(self.not_ready.get().cloned());
+        run.warnings.extend(self.warnings.lock().iter().cloned());
     }
 
     fn register(&self, control: &mut Control) {
@@ -629,6 +674,9 @@ impl Workload for Apps<'_> {
                 false,
             )
         });
+        if let Ok(thread) = &thread {
+            self.follow_load(context, thread);
+        }
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
         let apps = self.launched().to_vec();
         let shared = Arc::clone(&self.shared);
@@ -637,6 +685,7 @@ impl Workload for Apps<'_> {
             apps,
             shared,
             settle,
+            steady: context.steady,
             clock: context.clock.clone(),
             _thread: thread,
         });
@@ -673,6 +722,7 @@ struct RunningApps {
     shared: Arc<SharedState>,
     /// How long the applications may keep working after the load.
     settle: Duration,
+    steady: Moment,
     clock: Clock,
     _thread: TaskThread,
 }
@@ -700,7 +750,7 @@ impl GroupHandle for RunningApps {
                 join_all(self.apps.iter().map(|app| app.stop_all(grace))),
             )
             .await;
-            settle::publish(&self.apps, settled, &self.shared);
+            settle::publish(&self.apps, settled, self.steady, &self.shared);
             drop(self);
         })
     }

@@ -1,7 +1,7 @@
 //! Lets the applications finish their input after the load, and records how far they got.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,9 +9,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::app::App;
 use crate::audit::flow::AppProgress;
-use crate::clock::Clock;
+use crate::clock::{Clock, Moment};
+use crate::engine::effects::Flows;
 use crate::engine::launcher::Launcher;
-use crate::ids::TopicPartition;
+use crate::engine::traffic::Wire;
+use crate::ids::{TopicName, TopicPartition};
+use crate::plan::Scenario;
 
 /// After the load, the applications are idle once no record has waited for this long. It covers the
 /// polling delay of log end offsets.
@@ -22,8 +25,11 @@ const BUSY_FOR: Duration = Duration::from_secs(12);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(in crate::engine) struct SharedState {
+    pub(in crate::engine) flows: Arc<Flows>,
+    /// The proxy of each application, once they have started.
+    pub(in crate::engine) apps: OnceLock<Vec<(String, Wire)>>,
     pub(in crate::engine) launcher: Arc<Launcher>,
     /// The helpers that drive the applications have ended.
     pub(in crate::engine) drivers_stopped: CancellationToken,
@@ -33,10 +39,24 @@ pub(in crate::engine) struct SharedState {
     pub(in crate::engine) readings: Mutex<BTreeMap<String, AppProgress>>,
 }
 
+impl SharedState {
+    pub(super) fn new(plan: &Scenario) -> Self {
+        Self {
+            flows: Arc::new(Flows::of_plan(plan)),
+            apps: OnceLock::new(),
+            launcher: Arc::default(),
+            drivers_stopped: CancellationToken::new(),
+            drivers_finished: CancellationToken::new(),
+            readings: Mutex::default(),
+        }
+    }
+}
+
 /// One application's state when the wait ended.
 #[derive(Debug)]
 pub(super) struct Settled {
-    reading: AppProgress,
+    /// See [`AppProgress::behind`].
+    behind: BTreeSet<TopicName>,
     /// Its partitions' end offsets when the load ended, if later records may still be in flight.
     load_end_offsets: BTreeMap<TopicPartition, i64>,
 }
@@ -55,10 +75,7 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
         let is_quiet = now.since(busy_at) >= QUIET_FOR;
         if is_quiet || waited >= within || (waited >= BUSY_FOR && !is_busy(Some(waited / 2))) {
             let settled = |(app, ends): (&Arc<App>, _)| Settled {
-                reading: AppProgress {
-                    behind: app.wire.tracker().behind(now, waited / 2),
-                    ..AppProgress::default()
-                },
+                behind: app.wire.tracker().behind(now, waited / 2),
                 load_end_offsets: if is_quiet { BTreeMap::new() } else { ends },
             };
             return apps.iter().zip(ends).map(settled).collect();
@@ -69,17 +86,24 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
 
 /// Publishes the final positions. Call it after the applications have exited, so that their last
 /// commits are included.
-pub(super) fn publish(apps: &[Arc<App>], settled: Vec<Settled>, shared: &SharedState) {
+pub(super) fn publish(
+    apps: &[Arc<App>],
+    settled: Vec<Settled>,
+    steady: Moment,
+    shared: &SharedState,
+) {
     for (
         app,
         Settled {
-            mut reading,
+            behind,
             load_end_offsets,
         },
     ) in apps.iter().zip(settled)
     {
-        reading.positions = app.wire.tracker().positions();
-        reading.outputs = app.wire.tracker().outputs();
+        let mut reading = AppProgress {
+            behind,
+            ..app.progress(steady)
+        };
         for (position, end) in reading
             .positions
             .iter_mut()

@@ -37,6 +37,7 @@ pub(super) fn result(
         keeps_order: spec.keeps_order,
         apps,
         may_be_filter: false,
+        is_inferred: false,
         outcome,
         took_ms,
     }
@@ -120,13 +121,54 @@ fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
 }
 
 /// `source` has the inputs of a flow with a command, if the run got as far as reading them.
+/// `is_input_deleted`: a step removes inputs, so those that are left are all that can be checked.
 pub(super) async fn check(
     setup: FlowSetup,
+    is_input_deleted: bool,
     source: Option<&SourceLines>,
     reader: &CommittedReader,
     sink: Option<&Command>,
     progress: Progress<'_>,
 ) -> FlowOutcome {
+    let spec = &setup.spec.clone();
+    let (check, input_gap) = match read(setup, source, reader, sink, progress).await {
+        Ok(read) => read,
+        Err(reason) => return FlowOutcome::unknown(reason),
+    };
+    let (mut outcome, mut unnamed) = check.finish();
+    if !is_input_deleted {
+        outcome
+            .unknown
+            .extend(input_gap.as_deref().map(Masked::new));
+    }
+    if !unnamed.is_empty() {
+        progress(&format!(
+            "checking the flow {}: finding examples",
+            spec.name
+        ));
+        // The counts are valid without examples.
+        if let Some(topic) = spec.from.topic() {
+            let _ = reader
+                .read(topic, &mut |partition, entry| {
+                    unnamed.input(partition, entry, &mut outcome.findings)
+                })
+                .await;
+        }
+        for (number, line) in source.into_iter().flat_map(SourceLines::lines) {
+            unnamed.input_line(number, line, &mut outcome.findings);
+        }
+    }
+    outcome
+}
+
+/// Returns the filled check, and why it lacks some inputs. It fails if it has none.
+pub(super) async fn read(
+    setup: FlowSetup,
+    source: Option<&SourceLines>,
+    reader: &CommittedReader,
+    sink: Option<&Command>,
+    progress: Progress<'_>,
+) -> Result<(FlowCheck, Option<String>), String> {
     let spec = &setup.spec.clone();
     let mut check = FlowCheck::new(setup);
     let mut input_gap = None;
@@ -140,7 +182,7 @@ pub(super) async fn check(
             let read = reader.read(topic, &mut take).await;
             let is_read = matches!(read, Ok(Extent::Complete | Extent::Trimmed));
             input_gap = match gap(topic, read) {
-                Some(reason) if !is_read => return FlowOutcome::unknown(reason),
+                Some(reason) if !is_read => return Err(reason),
                 other => other,
             };
         }
@@ -150,7 +192,7 @@ pub(super) async fn check(
                 failure: Some(reason),
                 ..
             }),
-        ) => return FlowOutcome::unknown(reason),
+        ) => return Err(reason.clone()),
         (FlowEnd::Command(_), Some(source)) => {
             for (_, line) in source.lines() {
                 check.input_line(line);
@@ -164,7 +206,7 @@ pub(super) async fn check(
             }
         }
         (FlowEnd::Command(_), None) => {
-            return FlowOutcome::unknown("the run ended before its inputs were read");
+            return Err("the run ended before its inputs were read".to_owned());
         }
     }
     if let Some(topic) = spec.to.topic() {
@@ -219,26 +261,22 @@ pub(super) async fn check(
             check.note_gap(reason);
         }
     }
-    let (mut outcome, mut unnamed) = check.finish();
-    outcome
-        .unknown
-        .extend(input_gap.as_deref().map(Masked::new));
-    if !unnamed.is_empty() {
-        progress(&format!(
-            "checking the flow {}: finding examples",
-            spec.name
-        ));
-        // The counts are valid without examples.
-        if let Some(topic) = spec.from.topic() {
-            let _ = reader
-                .read(topic, &mut |partition, entry| {
-                    unnamed.input(partition, entry, &mut outcome.findings)
-                })
-                .await;
-        }
-        for (number, line) in source.into_iter().flat_map(SourceLines::lines) {
-            unnamed.input_line(number, line, &mut outcome.findings);
+    for topic in check.side_topics() {
+        let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
+            check.side_record(&spec.input_id, partition, entry);
+            ControlFlow::Continue(())
+        };
+        // Kafka Streams trims its repartition topics, and their open transactions hold nothing that is committed.
+        let read = reader
+            .read_with_hidden(
+                &topic,
+                &mut take,
+                Some(&mut |_, _| ControlFlow::Continue(())),
+            )
+            .await;
+        if let Err(reason) = read {
+            check.note_gap(reason);
         }
     }
-    outcome
+    Ok((check, input_gap))
 }

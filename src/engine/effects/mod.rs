@@ -6,8 +6,10 @@
 
 mod checks;
 mod command;
+mod counts;
 mod flows;
 mod helpers;
+mod inference;
 mod source;
 
 use std::collections::BTreeMap;
@@ -22,6 +24,7 @@ use rustc_hash::FxHashSet;
 
 use self::command::{Command, STOP_GRACE};
 use self::helpers::Helper;
+pub(super) use self::inference::Flows;
 use self::source::{SourceFlow, SourceLines};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
@@ -29,10 +32,10 @@ use super::launcher::{LaunchEnv, check_program};
 use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
-use crate::audit::flow::{FlowSetup, Readers, on_path};
+use crate::audit::flow::FlowSetup;
 use crate::clock::{Clock, Moment, millis};
 use crate::cluster::proxy::KafkaProxy;
-use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::ids::{BrokerId, HostPort};
 use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
@@ -93,6 +96,22 @@ fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> En
     }
 }
 
+pub(super) fn reader(
+    plan: &Scenario,
+    SetupContext { cluster, clock, .. }: SetupContext<'_>,
+) -> CommittedReader {
+    CommittedReader {
+        clock: clock.clone(),
+        security: cluster.access().clients,
+        brokers: cluster
+            .nodes()
+            .iter()
+            .filter_map(|node| Some((node.id, node.client_listener.clone()?)))
+            .collect_tree(),
+        stall_timeout: plan.audit.within,
+    }
+}
+
 fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
     events.emit(clock.now(), event.into_event());
 }
@@ -132,19 +151,6 @@ impl<'a> FlowWorkload<'a> {
                 .push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
         }
         Ok(())
-    }
-
-    fn reader(&self, SetupContext { cluster, clock, .. }: SetupContext<'_>) -> CommittedReader {
-        CommittedReader {
-            clock: clock.clone(),
-            security: cluster.access().clients,
-            brokers: cluster
-                .nodes()
-                .iter()
-                .filter_map(|node| Some((node.id, node.client_listener.clone()?)))
-                .collect_tree(),
-            stall_timeout: self.plan.audit.within,
-        }
     }
 
     /// The proxy of the helpers and of the commands of flows, and its bootstrap servers.
@@ -198,25 +204,7 @@ impl<'a> FlowWorkload<'a> {
         events: &EventSink,
         progress: Progress<'_>,
     ) {
-        let is_fed = |topic: &TopicName| {
-            self.plan
-                .producers
-                .iter()
-                .any(|group| group.topics.contains(topic))
-        };
-        let is_end = |topic: &TopicName| {
-            is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic))
-        };
-        let mut readings = self.shared.readings.lock().clone();
-        if let (None, Some(to)) = (&spec.app, spec.to.topic()) {
-            readings = on_path(spec.from.topic(), to, &readings);
-        }
-        let readers = spec
-            .from
-            .topic()
-            .map(|from| Readers::of(from, spec.app.as_deref(), &readings, is_end));
-        let readers = readers.unwrap_or_default();
-        let apps = self.apps_of(spec, &readers.apps);
+        let readings = self.shared.readings.lock().clone();
         let began = commands.clock.now();
         let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
         let stale = self.stale.lock().remove(&spec.name).unwrap_or_default();
@@ -231,13 +219,15 @@ impl<'a> FlowWorkload<'a> {
             ..Program::default()
         });
         let setup = FlowSetup {
-            spec: spec.clone(),
-            seed: self.plan.seed,
-            origin_ms,
-            readers,
             stale,
             masker,
+            ..self.shared.flows.setup(spec, &readings, origin_ms)
         };
+        let apps = self.apps_of(spec, &setup.readers.apps);
+        let is_input_deleted = spec
+            .from
+            .topic()
+            .is_some_and(|topic| self.plan.deletes_records_of(topic));
         let sink = spec
             .to
             .command()
@@ -247,10 +237,20 @@ impl<'a> FlowWorkload<'a> {
             ..commands.reader.clone()
         };
         let source = self.sources.lock().remove(&spec.name);
-        let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
-        let may_be_filter = spec.condition.is_none() && self.plan.rules.is_empty();
+        let outcome = flows::check(
+            setup,
+            is_input_deleted,
+            source.as_ref(),
+            &reader,
+            sink.as_ref(),
+            progress,
+        )
+        .await;
+        let is_inferred = !self.plan.effects.flows.contains(spec);
+        let may_be_filter = spec.condition.is_none() && self.plan.rules.is_empty() && !is_inferred;
         let result = FlowResult {
             may_be_filter,
+            is_inferred,
             ..flows::result(
                 spec,
                 apps,
@@ -259,6 +259,46 @@ impl<'a> FlowWorkload<'a> {
             )
         };
         emit(events, &commands.clock, RunEvent::Flow(Box::new(result)));
+    }
+
+    /// Checks the flows that the IDs prove, and counts the inputs that are left.
+    async fn verify_undeclared(
+        &self,
+        commands: &CommandContext,
+        events: &EventSink,
+        progress: Progress<'_>,
+    ) {
+        let CommandContext { clock, reader, .. } = commands;
+        let flows = &self.shared.flows;
+        let readings = self.shared.readings.lock().clone();
+        let origin_ms = clock.unix_us_of(events.origin()) / 1_000;
+        for app in readings.keys() {
+            progress(&format!("looking for the flows of {app}"));
+            flows.infer(app, &readings, reader, origin_ms).await;
+        }
+        for spec in &flows.inferred() {
+            self.verify_flow(spec, commands, events, progress).await;
+        }
+        for (app, reading) in &readings {
+            for topic in flows.unchecked_inputs(app, &readings) {
+                if let Some(inputs) = counts::unchecked_inputs(app, &topic, reading, reader).await {
+                    emit(events, clock, RunEvent::UncheckedInputs(inputs));
+                }
+            }
+        }
+    }
+
+    async fn count_skipped_records(&self, commands: &CommandContext, events: &EventSink) {
+        let apps = self.shared.apps.get().into_iter().flatten();
+        for (app, ranges) in
+            Vec::from_iter(apps.map(|(name, wire)| (name, wire.tracker().skipped())))
+        {
+            for (partition, offsets) in ranges {
+                let skipped =
+                    counts::skipped_records(app, &partition, &offsets, &commands.reader).await;
+                emit(events, &commands.clock, RunEvent::SkippedRecords(skipped));
+            }
+        }
     }
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
@@ -343,7 +383,7 @@ impl Workload for FlowWorkload<'_> {
             }
             let env = Arc::new(LaunchEnv::of(self.plan, context, &self.shared.launcher));
             let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
-            let reader = self.reader(context);
+            let reader = reader(self.plan, context);
             let (proxy, bootstrap) = self.common_proxy(context).map_err(of_run)?;
             let commands = self.commands.get_or_init(|| CommandContext {
                 env,
@@ -511,6 +551,10 @@ impl Workload for FlowWorkload<'_> {
             };
             for spec in &self.plan.effects.flows {
                 self.verify_flow(spec, commands, events, progress).await;
+            }
+            if self.plan.audit.is_on {
+                self.verify_undeclared(commands, events, progress).await;
+                self.count_skipped_records(commands, events).await;
             }
             for spec in &self.plan.effects.checks {
                 progress(&format!("running the check {}", spec.name));

@@ -89,9 +89,11 @@ impl SourceFlow {
             readers: Readers::default(),
             stale: Default::default(),
             masker: Default::default(),
+            set_aside: Default::default(),
         };
         let counts = flows::check(
             setup,
+            false,
             Some(inputs),
             &self.reader,
             self.sink.as_ref(),

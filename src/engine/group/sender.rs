@@ -67,6 +67,12 @@ pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<Se
     };
     match (sender.group.spec.load, due_times) {
         (Load::Closed { wait, every }, _) => Box::pin(sender.run_closed(wait, every)).await,
+        (
+            Load::Open {
+                rate_per_second, ..
+            },
+            None,
+        ) => Box::pin(sender.run_with_backpressure(rate_per_second)).await,
         (_, Some(due_times)) => sender.run_open(due_times).await,
         (_, None) => sender.run_max().await,
     }
@@ -127,6 +133,24 @@ impl<M: ClientFactory> Sender<M> {
         if let Some((on, due)) = blocked {
             self.lateness.fell_behind();
             Box::pin(self.send_blocking(on, now, due)).await;
+        }
+    }
+
+    /// Sends at `rate_max`, or at the lower rate that the readers of its topics allow.
+    async fn run_with_backpressure(&mut self, rate_max: f64) {
+        let mut due = self.group.clock.now();
+        while !self.is_over(due) {
+            let now = self.group.clock.now();
+            if let Some((on, due)) = self.try_send(now, 1, |_| Some(due)) {
+                self.send_blocking(on, now, due).await;
+            }
+            let topics = &self.group.spec.topics;
+            let allowed = self.group.recorder.ledger.service.allowed_rate(topics);
+            let rate = rate_max.min(allowed * topics.len() as f64);
+            due = due + Duration::from_secs_f64(1.0 / rate).max(Duration::from_micros(1));
+            if !sleep_until(&self.group, &mut self.stop, due).await {
+                return;
+            }
         }
     }
 

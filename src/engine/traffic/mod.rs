@@ -29,7 +29,7 @@ use crate::cluster::proxy::{KafkaProxy, Observer, ProxyConfig};
 use crate::ids::{AccessEvent, BrokerId, ClientPhase, HostPort};
 use crate::judge::history::path_of;
 use crate::judge::{Input, Role, Settings, Tracker};
-use crate::kafka::proxy::{ConnectionSource, NamespaceSpec, ProxyEvent};
+use crate::kafka::proxy::{ConnectionSource, NamespaceSpec, ProxyEvent, Rule};
 use crate::member::control::Control;
 use crate::model::EngineKind;
 use crate::plan::Scenario;
@@ -173,6 +173,11 @@ impl Wire {
 
     pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
         self.tracker.lock()
+    }
+
+    /// See [`KafkaProxy::step_rule`].
+    pub(super) fn step_rule(&self) -> Option<(Rule, u64)> {
+        self.proxy.step_rule()
     }
 
     /// Whether no fault keeps the proxy from seeing a connection close.

@@ -57,6 +57,8 @@ pub(crate) enum Fault {
     Throttle(Duration),
     StaleMetadata,
     WrongLeaderHint,
+    /// INVALID_RECORD, for a Produce request whose records the proxy's owner allows to be rejected.
+    Reject,
     CorruptFetch,
     /// Applied to listeners, not to requests.
     NewAddresses,
@@ -150,6 +152,7 @@ impl Fault {
             Self::Delay { api, .. } => api == call.api,
             Self::LoseResponse(_) => true,
             Self::WrongLeaderHint => key == Ok(ApiKey::Produce),
+            Self::Reject => matches!(&call.body, Body::Produce(produce) if produce.may_be_rejected),
             Self::Throttle(_) => matches!(key, Ok(ApiKey::Produce | ApiKey::Fetch)),
             Self::StaleMetadata => {
                 matches!(key, Ok(ApiKey::Metadata | ApiKey::Produce | ApiKey::Fetch))
@@ -190,6 +193,11 @@ impl Fault {
                     &rejected(request, ErrorCode::NOT_LEADER_OR_FOLLOWER, hints),
                 ))
             }
+            (Self::Reject, Decoded::Produce(request)) => Some(encode_response(
+                id,
+                version,
+                &rejected(request, ErrorCode::INVALID_RECORD, None),
+            )),
             (Self::Error { code, .. }, Decoded::Produce(request)) => {
                 Some(encode_response(id, version, &rejected(request, code, None)))
             }

@@ -23,6 +23,7 @@ use crate::ids::{
 };
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::log::RecordEntry;
 use crate::masking::Masked;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +59,14 @@ pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     fn admits_transactional_id(&self, _id: &str) -> bool {
         true
     }
+
+    /// The client is about to get an error for this record.
+    fn got_error(&self, _record: &RecordEntry<'_>) {}
+
+    /// Whether [`Fault::Reject`] may hit this record.
+    fn may_reject(&self, _topic: &TopicName, _record: &RecordEntry<'_>) -> bool {
+        false
+    }
 }
 
 impl ProxyOwner for () {}
@@ -74,6 +83,8 @@ pub(crate) enum ProxyEvent<'a> {
     },
     /// A protocol fault was applied. It affects the client for at least this long.
     Injected(Duration),
+    /// [`Fault::Reject`] was applied.
+    RejectedForGood,
     /// The plan's rule at this position has fired on a request.
     Fired {
         rule: usize,
@@ -164,6 +175,9 @@ pub(crate) struct Produce {
     /// The hashes of its records that a broker had rejected: see [`PartitionReply::rejected`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) resent: Vec<u64>,
+    /// [`Fault::Reject`] is in force, and may hit every one of its records.
+    #[serde(skip)]
+    pub(crate) may_be_rejected: bool,
 }
 
 /// OffsetCommit, or TxnOffsetCommit with its transactional ID.

@@ -1,7 +1,6 @@
 //! Decodes requests. The client is not trusted: every count is checked against the frame before
 //! anything is allocated.
 
-use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 
 use bytes::{Buf, Bytes};
@@ -19,7 +18,7 @@ use crate::ids::TopicPartition;
 use crate::kafka::wire::batch_header::produced_batch;
 use crate::kafka::wire::field_reader::millis;
 use crate::kafka::wire::frame::request_body;
-use crate::kafka::wire::log::next_unpacked;
+use crate::kafka::wire::log::{LogRecord, RecordEntry, next_unpacked};
 
 const COMMIT_VERSION_MAX: i16 = 10;
 
@@ -175,30 +174,38 @@ fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
         batches,
         records,
         resent: Vec::new(),
+        may_be_rejected: false,
     };
     (Body::Produce(produce), Decoded::Produce(request))
 }
 
-/// The hashes of a Produce request's records, by partition.
-pub(super) fn produced_records(
+/// Visits the records of a Produce request.
+pub(super) fn visit_records(
     frame: &Bytes,
     version: i16,
     view: &ProxyView,
-) -> BTreeMap<TopicPartition, Vec<u64>> {
-    let mut records = BTreeMap::new();
-    for topic in decode::<ProduceRequest>(frame, ApiKey::Produce, version)
-        .into_iter()
-        .flat_map(|request| request.topic_data)
-    {
+    mut visit: impl FnMut(&TopicPartition, &RecordEntry<'_>),
+) {
+    let Ok(request) = decode::<ProduceRequest>(frame, ApiKey::Produce, version) else {
+        return;
+    };
+    for topic in request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
         for data in topic.partition_data {
-            records.insert(
-                partition(&name, data.index),
-                record_hashes(data.records.unwrap_or_default()),
-            );
+            // The broker rejects a batch that cannot be decoded.
+            let Ok(Some(batch)) = next_unpacked(&mut data.records.unwrap_or_default()) else {
+                continue;
+            };
+            let partition = partition(&name, data.index);
+            for entry in batch.entries().map_while(Result::ok) {
+                visit(&partition, &entry);
+            }
         }
     }
-    records
+}
+
+pub(super) fn record_hash(record: &LogRecord<'_>) -> u64 {
+    FxBuildHasher.hash_one((record.key, record.value))
 }
 
 /// Empty for a batch that cannot be decoded, which the broker will reject.
@@ -209,7 +216,7 @@ fn record_hashes(mut log: Bytes) -> Vec<u64> {
     batch
         .records()
         .map_while(Result::ok)
-        .map(|record| FxBuildHasher.hash_one((record.key, record.value)))
+        .map(|record| record_hash(&record))
         .collect()
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kafka_protocol::messages::ApiKey;
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
@@ -47,6 +48,17 @@ impl Rule {
             nth: 1,
             times: u64::MAX,
             share: 1.0,
+        }
+    }
+
+    /// The API of the requests that it hits. `None` if there are several.
+    pub(crate) fn only_api(&self) -> Option<i16> {
+        match self.fault {
+            Fault::Error { api, .. } | Fault::ErrorAfter { api, .. } | Fault::Delay { api, .. } => {
+                Some(api)
+            }
+            Fault::Reject | Fault::WrongLeaderHint => Some(ApiKey::Produce as i16),
+            _ => self.api,
         }
     }
 
@@ -128,8 +140,8 @@ impl Rules {
         fired
     }
 
-    pub(crate) fn has_step_rule(&self) -> bool {
-        self.all.len() > self.planned
+    pub(crate) fn step_rule(&self) -> Option<Rule> {
+        self.all.get(self.planned).map(|counted| counted.rule)
     }
 
     /// The rule whose fault hits the request, and the position and the fault of the plan's rule

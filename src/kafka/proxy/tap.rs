@@ -9,6 +9,7 @@ use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::{ApiKey, ApiVersionsResponse};
 use kafka_protocol::protocol::Message;
 use rand_chacha::ChaCha12Rng;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::fault::Fault;
 use super::login::Login;
@@ -21,7 +22,7 @@ use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
 use super::rules::{Rule, Rules};
 use crate::clock::Moment;
-use crate::ids::{BrokerId, ClientPhase, HostPort};
+use crate::ids::{BrokerId, ClientPhase, HostPort, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{correlation_id_of, encode_response};
 use crate::kafka::wire::names::api_name;
@@ -215,6 +216,12 @@ impl Tap {
                 .copied()
                 .filter(|record| context.view.rejected.remove(record))
                 .collect();
+            produce.may_be_rejected = context
+                .rules
+                .step_rule()
+                .is_some_and(|rule| rule.fault == Fault::Reject)
+                && produce.resent.is_empty()
+                && may_be_rejected(&frame.slice(4..), version, context.view);
         }
         self.tokens = sasl_tokens(&header).map_err(invalid)?;
         let is_first = !std::mem::replace(&mut self.has_begun, true);
@@ -278,6 +285,9 @@ impl Tap {
             }
             (_, own @ Some(_)) => {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
+                if fault == Some(Fault::Reject) {
+                    (context.observe)(ProxyEvent::RejectedForGood);
+                }
                 pending.fault = None;
                 pending.response = own;
             }
@@ -471,6 +481,20 @@ impl Tap {
     }
 }
 
+/// Whether the request has records, and the proxy's owner allows each of them to be rejected.
+fn may_be_rejected(request: &Bytes, version: i16, view: &ProxyView) -> bool {
+    let Some(owner) = &view.owner else {
+        return false;
+    };
+    let mut has_records = false;
+    let mut are_all_allowed = true;
+    request::visit_records(request, version, view, |partition, entry| {
+        has_records = true;
+        are_all_allowed &= owner.may_reject(&partition.topic, entry);
+    });
+    has_records && are_all_allowed
+}
+
 /// Identifies the records that are not in the log, or that are there only if the offset in the
 /// response survives an election.
 fn note_rejected(
@@ -479,7 +503,26 @@ fn note_rejected(
     replies: &mut [PartitionReply],
     view: &mut ProxyView,
 ) {
-    let mut records = None;
+    let failed: FxHashSet<&TopicPartition> = replies
+        .iter()
+        .filter(|reply| reply.error.is_some())
+        .map(|reply| &reply.partition)
+        .collect();
+    if failed.is_empty() {
+        return;
+    }
+    let mut hashes: FxHashMap<TopicPartition, Vec<u64>> = FxHashMap::default();
+    request::visit_records(request, version, view, |partition, entry| {
+        if failed.contains(partition) {
+            hashes
+                .entry(partition.clone())
+                .or_default()
+                .push(request::record_hash(&entry.record));
+            if let Some(owner) = &view.owner {
+                owner.got_error(entry);
+            }
+        }
+    });
     for reply in replies {
         let Some(code) = reply.error else { continue };
         let is_rejected = match code {
@@ -497,9 +540,7 @@ fn note_rejected(
         if !is_rejected {
             continue;
         }
-        let records =
-            records.get_or_insert_with(|| request::produced_records(request, version, view));
-        reply.rejected = records.remove(&reply.partition).unwrap_or_default();
+        reply.rejected = hashes.remove(&reply.partition).unwrap_or_default();
         reply
             .rejected
             .truncate(REJECTED_MAX.saturating_sub(view.rejected.len()));

@@ -41,6 +41,7 @@ impl ErrorCode {
     pub(crate) const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
     pub(crate) const CONCURRENT_TRANSACTIONS: Self = Self(51);
     pub(crate) const TOPIC_DELETION_DISABLED: Self = Self(73);
+    pub(crate) const INVALID_RECORD: Self = Self(87);
     pub(crate) const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
     /// 7. The client also uses it for requests that time out.
     pub(crate) const REQUEST_TIMED_OUT: Self = Self(7);

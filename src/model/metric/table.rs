@@ -10,6 +10,7 @@ use super::{
     RequestMeasure, RequestSource, Since, Stage, Statistic, Unit, Windows,
 };
 use crate::model::Window;
+use crate::model::problem::Kind;
 
 /// Windows and groups that many metrics have in common.
 #[derive(Clone, Copy)]
@@ -307,6 +308,7 @@ fn consumer_throughput() -> Vec<MetricRow> {
 fn records() -> Vec<MetricRow> {
     let fate =
         |fate, name, direction, about| row(Records(fate), name, Count, direction, RUN, about);
+    let harmed = |kind, name, about| row(Harmed(kind), name, Count, Lower, WHOLE, about);
     let audited = |class, name, about| row(Audited(class), name, Count, Lower, WHOLE, about);
     vec![
         fate(
@@ -342,18 +344,18 @@ fn records() -> Vec<MetricRow> {
             WHOLE,
             "distinct records found by the audit",
         ),
-        audited(
-            A::Lost,
+        harmed(
+            Kind::Lost,
             "records.lost",
             "acknowledged records missing from the log",
         ),
-        audited(
-            A::Duplicated,
+        harmed(
+            Kind::Duplicated,
             "records.duplicated",
             "extra copies of records in the log",
         ),
-        audited(
-            A::OutOfOrder,
+        harmed(
+            Kind::Reordered,
             "records.out-of-order",
             "records stored after a later record of the same producer and partition",
         ),

@@ -42,9 +42,13 @@ pub(super) fn read(
         .iter()
         .map(|fields| helper(fields, &mut names))
         .collect();
+    // An application that is fed at its own pace can be expected to finish its input.
+    let is_verified = !flows.is_empty()
+        || !checks.is_empty()
+        || producers.iter().any(|group| group.profile.has_backpressure);
     let settle = phases
         .duration("settle")
-        .filter(|_| !flows.is_empty() || !checks.is_empty())
+        .filter(|_| is_verified)
         .unwrap_or(Duration::ZERO);
     FlowsAndCommands {
         flows,

@@ -121,7 +121,7 @@ fn group(
 }
 
 fn needs_audit(metric: MetricId) -> bool {
-    matches!(metric, MetricId::Audited(_))
+    matches!(metric, MetricId::Harmed(_) | MetricId::Audited(_))
         || matches!(metric, MetricId::Group(metric) if metric.needs_audit())
 }
 

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use super::content;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
-use crate::model::{Load, LoadProfile, ProducerSpec, RatePeriod};
+use crate::model::{Arrivals, EngineKind, Load, LoadProfile, ProducerSpec, RatePeriod};
 
 /// Each due time walks through the periods.
 const PERIODS_MAX: usize = 100;
@@ -22,8 +22,26 @@ pub(super) fn read(
     LoadProfile {
         schedule: schedule(group, fields),
         records: fields.integer("records"),
+        has_backpressure: has_backpressure(group, fields),
         ..of_record
     }
+}
+
+fn has_backpressure(group: &ProducerSpec, fields: &Fields<'_>) -> bool {
+    if fields.choice("backpressure") != Some("apps") {
+        return false;
+    }
+    let is_constant = matches!(
+        group.load,
+        Load::Open {
+            arrivals: Arrivals::Constant,
+            ..
+        }
+    ) && !fields.has("schedule");
+    if !is_constant || group.count > 1 || group.engine == EngineKind::Java {
+        fields.reject("backpressure", "`backpressure` requires one producer with a constant `rate`, on an engine other than Java".to_owned(), "remove this key, or give the applications a group of their own");
+    }
+    true
 }
 
 pub(super) fn per_topic(fields: &Fields<'_>) -> Option<NonZeroU32> {

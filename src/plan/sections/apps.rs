@@ -99,7 +99,8 @@ pub(super) static APPS: Table = arguments(
             Kind::Duration,
             Default("30s"),
             "start-within = \"2m\"",
-            "How long the warm-up waits for the first connection.",
+            "How long the load waits for the first connection, and then for the positions on the \
+             topics that the plan's producers write to.",
         ),
         choice(
             "kind",

@@ -42,6 +42,17 @@ pub(super) const RECORDS: Key = key(
      have stopped.",
 );
 
+pub(super) const BACKPRESSURE: Key = key(
+    "backpressure",
+    Kind::Choice {
+        words: &["off", "apps"],
+    },
+    crate::grammar::Presence::Default("off"),
+    "backpressure = \"apps\"",
+    "With `apps`, `rate` is a limit, and the group slows down to what the applications that read \
+     its topics keep up with.",
+);
+
 pub(super) const SCHEDULE: Key = key(
     "schedule",
     Kind::Tables(&PERIOD),

@@ -19,7 +19,9 @@ use self::consumers::CONSUMERS;
 use self::effects::{CHECK, FLOW, HELPER};
 use self::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, PODS_KEY, WATCH};
 use self::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
-use self::load_profile::{EXISTING_TOPICS, PER_TOPIC, RECORDS, SCHEDULE, TOPICS_CHOICE};
+use self::load_profile::{
+    BACKPRESSURE, EXISTING_TOPICS, PER_TOPIC, RECORDS, SCHEDULE, TOPICS_CHOICE,
+};
 use self::record::RECORD;
 use self::requesters::REQUESTERS;
 use self::security::SECURITY;
@@ -564,6 +566,7 @@ const PRODUCER_KEYS: &[Key] = &[
     ),
     SCHEDULE,
     RECORDS,
+    BACKPRESSURE,
     key(
         "record",
         Kind::Table(&RECORD),

@@ -1,12 +1,12 @@
 //! Exact output for small synthetic comparisons.
 
 use super::{csv, json, markdown, screen, text};
-use crate::analyze::compare::harm::HarmKind;
 use crate::analyze::compare::results::{ComparisonFindings, Drift};
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics, Unit, VariantRuns};
 use crate::analyze::compare::{Options, compare};
 use crate::analyze::count::Count;
 use crate::analyze::findings::Verdict;
+use crate::analyze::problems::Kind;
 
 fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunMetric {
     let name = MetricName {
@@ -335,12 +335,12 @@ fn screen_of(variants: &[VariantRuns]) -> String {
 }
 
 /// Gives each run the harm that `count` returns for its variant and position. A loss fails it.
-fn harm(variants: &mut [VariantRuns], kind: HarmKind, count: impl Fn(usize, usize) -> Count) {
+fn harm(variants: &mut [VariantRuns], kind: Kind, count: impl Fn(usize, usize) -> Count) {
     for (variant, runs) in variants.iter_mut().enumerate() {
         for (at, run) in runs.runs.iter_mut().enumerate() {
             let count = count(variant, at);
             run.harm.add_sample(kind, count);
-            if count.at_least > 0 && kind <= HarmKind::Hangs {
+            if count.at_least > 0 && kind <= Kind::Hang {
                 run.verdict = Verdict::Fail;
             }
         }
@@ -401,10 +401,8 @@ fn too_few_runs_show_the_measurements_and_claim_no_difference() {
 #[test]
 fn one_run_each_is_enough_for_a_count() {
     let mut variants = variants(1);
-    harm(&mut variants, HarmKind::LoggedErrors, |_, _| {
-        Count::at_least(3)
-    });
-    harm(&mut variants, HarmKind::Skipped, |variant, _| {
+    harm(&mut variants, Kind::LoggedErrors, |_, _| Count::at_least(3));
+    harm(&mut variants, Kind::Skipped, |variant, _| {
         Count::exactly([95, 0][variant])
     });
     assert_has(
@@ -421,7 +419,7 @@ fn one_run_each_is_enough_for_a_count() {
 #[test]
 fn harm_in_every_variant_is_the_answer_and_fails_the_comparison() {
     let mut variants = variants(1);
-    harm(&mut variants, HarmKind::Lost, |variant, _| {
+    harm(&mut variants, Kind::Lost, |variant, _| {
         Count::exactly([94, 1][variant])
     });
     assert_has(
@@ -439,10 +437,10 @@ fn harm_in_every_variant_is_the_answer_and_fails_the_comparison() {
 #[test]
 fn a_variant_that_fails_in_another_way_is_not_shown_as_the_fix() {
     let mut variants = variants(1);
-    harm(&mut variants, HarmKind::Lost, |variant, _| {
+    harm(&mut variants, Kind::Lost, |variant, _| {
         Count::exactly([9, 0][variant])
     });
-    harm(&mut variants, HarmKind::Crashes, |variant, _| {
+    harm(&mut variants, Kind::Crash, |variant, _| {
         Count::exactly([0, 2][variant])
     });
     assert_has(
@@ -456,7 +454,7 @@ fn a_variant_that_fails_in_another_way_is_not_shown_as_the_fix() {
 #[test]
 fn an_unknown_count_is_not_the_absence_of_harm() {
     let mut variants = variants(1);
-    harm(&mut variants, HarmKind::Failed, |variant, _| {
+    harm(&mut variants, Kind::Failed, |variant, _| {
         Count::at_least([12, 0][variant])
     });
     assert_has(
@@ -483,7 +481,7 @@ fn a_loss_leads_even_if_only_an_excluded_run_or_a_control_had_it() {
         assert!(screen_of(&variants).contains("No records were lost"));
         variants[0].runs[2]
             .harm
-            .add_sample(HarmKind::Lost, Count::exactly(17));
+            .add_sample(Kind::Lost, Count::exactly(17));
         if is_control {
             let runs = vec![variants[0].runs.remove(2)];
             variants.push(VariantRuns {
@@ -508,7 +506,7 @@ fn a_loss_leads_even_if_only_an_excluded_run_or_a_control_had_it() {
 fn mild_harm_leads_only_if_it_separates_the_variants_and_nothing_else_does() {
     let screen_with = |runs, count: fn(usize, usize) -> u64| {
         let mut variants = variants(runs);
-        harm(&mut variants, HarmKind::Duplicated, |variant, at| {
+        harm(&mut variants, Kind::Duplicated, |variant, at| {
             Count::exactly(count(variant, at))
         });
         screen_of(&variants)
@@ -629,7 +627,7 @@ fn many_variants_differences_and_warnings_fit_the_screen() {
             Some(1e6 * f64::from(variant))
         });
     }
-    harm(&mut many, HarmKind::Lost, |variant, at| {
+    harm(&mut many, Kind::Lost, |variant, at| {
         Count::exactly((variant * at.min(1)) as u64)
     });
     assert_has(

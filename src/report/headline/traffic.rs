@@ -5,6 +5,7 @@ use crate::analyze::findings::{Findings, Quantiles};
 use crate::analyze::load_test::model::{Backlog, Drained, LoadTest};
 use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
 use crate::digits::{bytes, counted, grouped, span_us};
+
 use crate::record::run::UNOPTIMISED;
 
 pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
@@ -15,6 +16,7 @@ pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
     let Traffic {
         baseline, after, ..
     } = &findings.traffic;
+    let [baseline, after] = &[baseline, after].map(|window| without_late_times(*window, findings));
     let source = if findings.has_feeder {
         " from the feeder"
     } else {
@@ -60,6 +62,16 @@ pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
         ),
         latency,
     ]
+}
+
+/// Leaves out the latencies that the generator's own delay can have changed. A warning says so.
+fn without_late_times(mut window: WindowTraffic, findings: &Findings) -> WindowTraffic {
+    for times in [&mut window.latency, &mut window.end_to_end] {
+        times.take_if(|times| {
+            findings.load_test.is_none() && findings.lateness.can_change_p99(times.p99_us)
+        });
+    }
+    window
 }
 
 pub(in crate::report) fn unoptimised() -> HeadlineRow {

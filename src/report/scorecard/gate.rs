@@ -87,6 +87,7 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
     problems.extend(
         app.bugs
             .iter()
+            .filter(|_| app.fails_for_bugs())
             .map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))),
     );
     problems.extend(

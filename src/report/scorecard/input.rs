@@ -5,11 +5,17 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::FAULTS;
+use crate::analyze::account::Account;
+use crate::analyze::apps::exposure::Exposure;
+use crate::analyze::count::Count;
 use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::incident::model::WholeOutages;
 use crate::analyze::labels::Labelled;
-use crate::analyze::problems::{Kind, Problem, harmed_records};
-use crate::analyze::verdict::{Class, Damage, NAMESPACE_DENIED, app_setup_case};
+use crate::analyze::problems::{Kind, Problem};
+use crate::analyze::summary::saturation;
+use crate::analyze::verdict::{
+    APP_CRASHED, CLIENT_BUG, Class, NAMESPACE_DENIED, RECORDS_LOST, app_setup_case,
+};
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
 
@@ -41,19 +47,11 @@ impl Run {
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let mut file: RunFile = serde_json::from_str(json)?;
         super::stored::add_counts(&mut file);
-        // An application's own counts are only those of its audit. Its problems also have those of
-        // its flows.
         for app in &mut file.apps {
-            for (kind, count) in [
-                (Kind::Lost, &mut app.lost),
-                (Kind::Duplicated, &mut app.duplicated),
-            ] {
-                if let Some(records) = harmed_records(&file.problems, &app.name, kind) {
-                    *count = Some(records.at_least).filter(|records| *records > 0);
-                    if !records.is_exact {
-                        app.lower_bounds.push(kind);
-                    }
-                }
+            let mut accounts = file.accounts.iter();
+            match accounts.find(|account| account.client == app.name) {
+                Some(account) => app.take_counts(account),
+                None => super::stored::take_counts(app, &file.problems, &file.flows),
             }
         }
         Ok(Self {
@@ -79,6 +77,10 @@ pub(super) struct RunFile {
     /// Runs before 1.2.0 have none.
     #[serde(default)]
     pub(super) problems: Vec<Problem>,
+    /// Runs before 3.0.0 have none.
+    #[serde(default)]
+    accounts: Vec<Account>,
+    machine_busy_percent: Option<u64>,
     #[serde(default)]
     checks: Vec<CheckFinding>,
     #[serde(default)]
@@ -196,6 +198,12 @@ pub(super) struct App {
     /// Those of `lost` and `duplicated` that are known only in part.
     #[serde(skip)]
     pub(super) lower_bounds: Vec<Kind>,
+    /// See [`Account::to_check`].
+    #[serde(skip)]
+    pub(super) to_check: Option<String>,
+    /// Groups, and runs before 3.0.0, have none.
+    #[serde(default)]
+    faults: BTreeMap<String, Exposure>,
     /// Groups, and the runs of 0.1.0, have none.
     verdict: Option<Verdict>,
     #[serde(flatten)]
@@ -266,6 +274,43 @@ pub(super) struct FaultSample {
 }
 
 impl App {
+    fn take_counts(&mut self, account: &Account) {
+        self.set_count(Kind::Lost, account.lost);
+        self.set_count(Kind::Duplicated, account.duplicated);
+        self.failed = Some(account.failed)
+            .filter(|count| *count != Count::UNKNOWN)
+            .map(|count| count.at_least);
+        self.to_check.clone_from(&account.to_check);
+    }
+
+    /// Of its lost or duplicated records.
+    pub(super) fn set_count(&mut self, kind: Kind, count: Count) {
+        let field = if kind == Kind::Lost {
+            &mut self.lost
+        } else {
+            &mut self.duplicated
+        };
+        *field = (count != Count::UNKNOWN).then_some(count.at_least);
+        if field.is_some() && !count.is_exact {
+            self.lower_bounds.push(kind);
+        }
+    }
+
+    pub(super) fn exposure(&self, fault: usize) -> Option<Exposure> {
+        self.faults.get(FAULTS[fault].name).copied()
+    }
+
+    /// Whether the run was strict, and has found a client bug. Every suite of 0.1.0 was strict.
+    pub(super) fn fails_for_bugs(&self) -> bool {
+        if self.verdict.is_none() {
+            return self.kind == "process" && !self.bugs.is_empty();
+        }
+        self.reasons
+            .reason_codes
+            .iter()
+            .any(|code| code == CLIENT_BUG.name)
+    }
+
     /// The code and text of the proven failures that no other part of its score shows.
     pub(super) fn failures(&self) -> Vec<(&str, &str)> {
         let all: Vec<Class> = self
@@ -274,14 +319,10 @@ impl App {
             .iter()
             .map(|code| Class::of(code))
             .collect();
-        let is_shown = |class| {
-            matches!(
-                class,
-                Class::Damage(Damage::Crash | Damage::Lost | Damage::ClientBug)
-            )
-        };
-        self.reasons
-            .with(|class| class.is_proven(&all) && !is_shown(class))
+        let shown = [APP_CRASHED.name, RECORDS_LOST.name, CLIENT_BUG.name];
+        let mut failures = self.reasons.with(|class| class.is_proven(&all));
+        failures.retain(|(code, _)| !shown.contains(code));
+        failures
     }
 
     /// The reasons that say that the namespace has stopped it.
@@ -327,8 +368,12 @@ impl RunFile {
             .find(|group| group.name == app.name)
             .map_or(u32::MAX, |group| group.producers);
         let is_excused = app.denials().next().is_some();
-        let has_crashed = |class| class == Class::Damage(Damage::Crash);
-        let is_blamed = !is_excused || !app.reasons.with(has_crashed).is_empty();
+        let is_blamed = !is_excused
+            || app
+                .reasons
+                .reason_codes
+                .iter()
+                .any(|code| code == APP_CRASHED.name);
         app.exits
             .iter()
             .filter(|exit| exit.is_crash && is_blamed)
@@ -383,9 +428,15 @@ impl RunFile {
     }
 
     /// Reasons that leave the results of the applications valid.
-    pub(super) fn warnings(&self) -> Vec<&str> {
-        self.reasons
-            .texts(|class| matches!(class, Class::GeneratorLate | Class::NotInjected))
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let reasons = self
+            .reasons
+            .texts(|class| matches!(class, Class::GeneratorLate | Class::NotInjected));
+        reasons
+            .into_iter()
+            .map(str::to_owned)
+            .chain(saturation(self.machine_busy_percent))
+            .collect()
     }
 
     /// The top-level steps that inject a fault.
@@ -417,6 +468,9 @@ impl RunFile {
     }
 
     pub(super) fn is_injected(&self, app: &App, fault: usize) -> bool {
+        if let Some(exposure) = app.exposure(fault) {
+            return exposure == Exposure::Tested;
+        }
         let has_stopped_it = || {
             app.exits
                 .iter()
@@ -548,9 +602,11 @@ impl RunFile {
         let first = impacts
             .iter()
             .find(|(incident, _)| !incident.steps.is_empty());
-        let is_active = first.is_some_and(|(incident, impact)| {
-            impact.is_active && !has_just_exited(incident.start_ms)
-        });
+        let is_tested = fault.and_then(|fault| app.exposure(fault)) == Some(Exposure::Tested);
+        let is_active = is_tested
+            || first.is_some_and(|(incident, impact)| {
+                impact.is_active && !has_just_exited(incident.start_ms)
+            });
         // Records that wait for a crashed application do not count as an outage of a later fault.
         let is_down = first
             .is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));

@@ -2,6 +2,7 @@
 //! unmeasured cases are skipped.
 
 use super::{AppScore, FaultScore, Scorecard};
+use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::{Kind, Problem};
 use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
@@ -38,14 +39,24 @@ fn cases(app: &AppScore, blocks: &[Problem]) -> Vec<Case> {
     let lost = match app.lost {
         _ if !losses.is_empty() => Some((FAILURE, losses.join("\n"))),
         _ if app.trusted_runs == 0 => untrusted(),
-        None => Some((SKIPPED, "loss could not be checked".to_owned())),
+        None => Some((
+            SKIPPED,
+            match &app.to_check {
+                Some(option) => format!("losses were not checked: add {option}"),
+                None => "loss could not be checked".to_owned(),
+            },
+        )),
         Some(_) => None,
     };
     let bugs: Vec<String> = app.bugs.iter().map(|bug| bug.describe(app.runs)).collect();
     let bugs = match bugs[..] {
         [] if app.trusted_runs == 0 => untrusted(),
         [] => None,
-        _ => Some((FAILURE, bugs.join("\n"))),
+        _ if app.fails_for_bugs => Some((FAILURE, bugs.join("\n"))),
+        _ => Some((
+            SKIPPED,
+            format!("only --strict fails for this: {}", bugs.join("\n")),
+        )),
     };
     let measured = match app.early_failure() {
         Some(failure) => Some((
@@ -86,6 +97,9 @@ fn cases(app: &AppScore, blocks: &[Problem]) -> Vec<Case> {
 
 fn fault(app: &AppScore, cell: &FaultScore) -> Case {
     let outcome = match cell.verdict {
+        None if cell.exposure == Some(Exposure::DoesNotApply) => {
+            Some((SKIPPED, "does not apply".to_owned()))
+        }
         None => Some((SKIPPED, "not measured".to_owned())),
         Some(Verdict::Pass) => None,
         Some(Verdict::Fail | Verdict::Hang) => {

@@ -30,6 +30,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 pub(crate) use self::input::Run;
+use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::Kind;
 use crate::model::suite::{FAULTS, SuiteFault};
@@ -93,7 +94,13 @@ struct AppScore {
     /// Those of `lost` and `duplicated` that some run knows only in part.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     lower_bounds: BTreeSet<Kind>,
+    /// The option that would check the inputs that no flow covers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    to_check: Option<String>,
     bugs: Vec<BugScore>,
+    /// A strict run has failed for them.
+    #[serde(skip)]
+    fails_for_bugs: bool,
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,
     /// From each run: stalls that never ended, exits that left input unread, and skipped records.
@@ -112,6 +119,9 @@ struct FaultScore {
     fault: &'static str,
     /// `None`: not measured.
     verdict: Option<Verdict>,
+    /// Whether the fault has tested the application, in any run. `None` if the runs do not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    exposure: Option<Exposure>,
     /// The longest outage of each run that was measured and recovered.
     outage_ms: Option<SummaryStats>,
     hangs: usize,

@@ -11,7 +11,7 @@ use crate::analyze::findings::Verdict;
 use crate::analyze::problems::{Kind, Problem, ProblemObservation};
 use crate::digits::{grouped, joined};
 use crate::ordering::Order;
-use crate::report::problem::connective;
+use crate::report::problem::{connective, without_flow};
 
 /// A problem of one or more runs, as the worst of them had it.
 #[derive(Debug, Serialize)]
@@ -216,8 +216,16 @@ impl Scorecard {
 
     /// Such as ``FAIL: `app` lost 118 of 1,842 records``, without the verdict.
     pub(super) fn after_verdict(&self) -> String {
-        self.worst().map_or_else(String::new, |worst| {
-            format!("{} {worst}", connective(self.verdict))
-        })
+        let worst = self
+            .worst()
+            .map(|worst| format!("{} {worst}", connective(self.verdict)));
+        let unchecked = self
+            .apps
+            .iter()
+            .filter_map(|app| Some((app.name.as_str(), app.to_check.as_deref()?)));
+        match without_flow(unchecked).filter(|_| self.verdict == Verdict::Pass) {
+            Some(remark) => format!("{}; {remark}", worst.unwrap_or_default()),
+            None => worst.unwrap_or_default(),
+        }
     }
 }

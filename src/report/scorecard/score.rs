@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::input::{App, Client, Exit, FaultSample, Flow, Run, RunFile};
 use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
+use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::findings::Verdict;
 use crate::digits::{grouped, moment_ms};
 use crate::ordering::{Order, Tree};
@@ -41,7 +42,7 @@ impl Scorecard {
             warnings.extend(
                 file.warnings()
                     .into_iter()
-                    .map(|warning| with_run_prefix(number, warning)),
+                    .map(|warning| with_run_prefix(number, &warning)),
             );
             flows.extend(
                 file.flows
@@ -176,6 +177,7 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         .count();
     let lost = worst(|app| app.lost);
     let bugs = bugs(entries);
+    let fails_for_bugs = entries.iter().any(|entry| entry.app.fails_for_bugs());
     let unknown = unknown(entries, included, &faults);
     let failures: Vec<String> = entries
         .iter()
@@ -206,9 +208,8 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
     AppScore {
         name: sanitize(&entries[0].app.name),
         kind: sanitize(&entries[0].app.kind),
-        // A suite is strict even if an older run was not.
         verdict: verdict(
-            has_failed || lost > Some(0) || !bugs.is_empty(),
+            has_failed || lost > Some(0) || fails_for_bugs,
             !unknown.is_empty(),
         ),
         clients: clients(entries),
@@ -233,7 +234,12 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
             .flat_map(|entry| &entry.app.lower_bounds)
             .copied()
             .collect(),
+        to_check: entries
+            .iter()
+            .find_map(|entry| entry.app.to_check.as_deref())
+            .map(sanitize),
         bugs,
+        fails_for_bugs,
         crashes,
         failures,
         early_failures,
@@ -261,12 +267,17 @@ fn fault_score(entries: &[AppRun<'_>], trusted: &[AppRun<'_>], fault: usize) -> 
             .collect(),
     );
     let is_failure = hangs + crashes > 0 || lost.is_some();
-    let is_unknown = trusted.is_empty();
+    let exposure = entries
+        .iter()
+        .filter_map(|entry| entry.app.exposure(fault))
+        .max();
+    let is_unknown = trusted.is_empty() || exposure == Some(Exposure::NotTested);
     let verdict =
         (is_failure || is_unknown || outage_ms.is_some()).then(|| verdict(is_failure, is_unknown));
     FaultScore {
         fault: FAULTS[fault].name,
         verdict,
+        exposure,
         outage_ms,
         hangs,
         crashes,

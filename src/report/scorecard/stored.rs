@@ -1,7 +1,7 @@
-//! Migrates the `run.json` of releases before 2.0.0, whose problems have no counts. Those before
-//! 1.2.0 have no problems at all.
+//! Migrates the `run.json` of releases before 3.0.0, which have no accounts. The problems of those
+//! before 2.0.0 have no counts, and those before 1.2.0 have no problems at all.
 
-use super::input::RunFile;
+use super::input::{App, Flow, RunFile};
 use crate::analyze::count::Count;
 use crate::analyze::problems::{Kind, Problem};
 use crate::digits::counted;
@@ -67,4 +67,45 @@ fn counted_loss<'a>(
     });
     problems[position].records = Some(Count::exactly(records));
     &mut problems[position]
+}
+
+/// An application's own counts are only those of its audit. Its problems also have those of its
+/// flows.
+pub(super) fn take_counts(app: &mut App, problems: &[Problem], flows: &[Flow]) {
+    // The audit does not show what became of the records that it has read.
+    if app.fetched > 0 && !flows.iter().any(|flow| flow.apps.contains(&app.name)) {
+        app.lost.take_if(|lost| *lost == 0);
+    }
+    for kind in [Kind::Lost, Kind::Duplicated] {
+        if let Some(records) = harmed_records(problems, &app.name, kind) {
+            app.set_count(kind, records);
+        }
+    }
+}
+
+/// The records of a client that the problems of one kind have harmed. `None` if it has no such
+/// problem.
+///
+/// Two problems can be about the same records, and one that several clients share does not say
+/// whose they are.
+fn harmed_records(problems: &[Problem], client: &str, kind: Kind) -> Option<Count> {
+    let mut total: Option<Count> = None;
+    for problem in problems
+        .iter()
+        .filter(|problem| problem.kind == kind && problem.concerns(client))
+    {
+        let Some(records) = problem.records else {
+            continue;
+        };
+        let records = if problem.clients.len() == 1 {
+            records
+        } else {
+            Count::UNKNOWN
+        };
+        total = Some(match total {
+            None => records,
+            Some(known) => Count::at_least(known.at_least.max(records.at_least)),
+        });
+    }
+    total
 }

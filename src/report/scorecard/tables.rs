@@ -1,10 +1,12 @@
 //! The wording and tables that all formats of a scorecard share.
 
 use super::{AppScore, BugScore, FaultScore, Scorecard};
+use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::count::Count;
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::Kind;
 use crate::digits::{grouped, joined, moment_ms, span_ms};
+use crate::report::text::apps::NOT_CHECKED;
 use crate::report::text::table::{Table, Titled};
 
 pub(super) const OUTAGES: &str = "Longest outage by fault";
@@ -13,8 +15,9 @@ const UNKNOWN: &str = "unknown";
 
 pub(super) const LEGEND: [&str; 3] = [
     "Outages are measured on the wire. 0: no outage above 1 s. hang: a partition never recovered. \
-     crash: the process failed. lost: records that were lost during this fault. -: not measured, \
-     because the application was idle, stalled or down, or the fault was not injected.",
+     crash: the process failed. lost: records that were lost during this fault. n/a: the fault \
+     does not apply to the application. -: not measured, because the application was stalled or \
+     down, or the fault was not injected.",
     "Over several runs, outages and traffic are medians; failed, lost and duplicated records are \
      from the worst run.",
     "Failed records and exact duplicates are known only if the application prints \
@@ -114,7 +117,11 @@ impl Scorecard {
                     String::new()
                 },
                 count(app.failed),
-                harmed(app.lost, Kind::Lost),
+                if app.lost.is_none() && app.to_check.is_some() {
+                    NOT_CHECKED.to_owned()
+                } else {
+                    harmed(app.lost, Kind::Lost)
+                },
                 harmed(app.duplicated, Kind::Duplicated),
                 median(app.metadata_requests),
                 list(
@@ -214,6 +221,8 @@ impl FaultScore {
         }
         match self.outage_ms {
             Some(outage) => span_ms(outage.median),
+            None if self.exposure == Some(Exposure::NotTested) => "not tested".to_owned(),
+            None if self.exposure == Some(Exposure::DoesNotApply) => "n/a".to_owned(),
             None if self.verdict == Some(Verdict::Unknown) => UNKNOWN.to_owned(),
             None => "-".to_owned(),
         }

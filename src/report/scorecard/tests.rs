@@ -206,13 +206,9 @@ fn a_hang_or_crash_in_one_run_fails() {
 }
 
 #[test]
-fn loss_a_bug_or_an_early_crash_fails() {
+fn loss_or_an_early_crash_fails() {
     for (key, value) in [
         ("lost", json!(1)),
-        (
-            "bugs",
-            json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}]),
-        ),
         (
             "exits",
             json!([{"at_ms": -15_000, "code": null, "is_crash": true}]),
@@ -225,7 +221,25 @@ fn loss_a_bug_or_an_early_crash_fails() {
             (Verdict::Fail, [11, 1, 0, 0]),
             "{key}"
         );
-        assert!(scorecard.text(false).matches("no Metadata request").count() <= 1);
+    }
+}
+
+#[test]
+fn a_bug_without_harm_fails_only_a_strict_suite() {
+    let bugs = json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}]);
+    let run = with_app(with_app(run(), "verdict", json!("PASS")), "bugs", bugs);
+    let strict = with_app(run.clone(), "reason_codes", json!(["client_bug"]));
+    let strict = with_app(strict, "reasons", json!(["`app` has a client bug"]));
+    for (run, expected) in [
+        (run, (Verdict::Pass, [11, 0, 0, 1])),
+        (strict, (Verdict::Fail, [11, 1, 0, 0])),
+    ] {
+        let scorecard = score(&[run.clone(), run]);
+        assert_eq!((scorecard.verdict(), junit_counts(&scorecard)), expected);
+        assert_eq!(
+            scorecard.text(false).matches("no Metadata request").count(),
+            1
+        );
     }
 }
 

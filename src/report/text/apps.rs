@@ -3,17 +3,19 @@
 use super::consumer_groups::known;
 use super::head::or_dash;
 use super::table::{Table, Titled};
+use crate::analyze::account::Account;
 use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::count::Count;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::problems::{Kind, Problem, harmed_records};
 use crate::digits::{bytes, counted, grouped, moment_ms, span_ms};
 use crate::ordering::Order;
 use crate::record::apps::Resumed;
 
 /// Maximum number of resumptions listed per application. `run.json` has them all.
 const RESUMED_MAX: usize = 40;
+
+pub(crate) const NOT_CHECKED: &str = "not checked";
 
 /// One application for the headline, and whether it has lost or duplicated records.
 pub(crate) fn sentence(
@@ -23,7 +25,7 @@ pub(crate) fn sentence(
         audit,
         ..
     }: &App,
-    problems: &[Problem],
+    account: &Account,
 ) -> (String, bool) {
     let mut parts = Vec::new();
     let work = app.work.as_ref();
@@ -35,8 +37,11 @@ pub(crate) fn sentence(
             ));
         }
         parts.push(format!("{} acknowledged", grouped(counts.acknowledged)));
-        parts.push(failed(app).labelled("failed"));
-        parts.push(lost(app, audit.lost, problems).labelled("lost"));
+        parts.push(account.failed.labelled("failed"));
+        parts.push(match account.lost {
+            Count::UNKNOWN if account.to_check.is_some() => format!("losses {NOT_CHECKED}"),
+            lost => lost.labelled("lost"),
+        });
         if let Some((unsent, lost)) = app
             .lost_without_ack()
             .filter(|unsent| *unsent > 0)
@@ -153,27 +158,17 @@ pub(crate) fn sentence(
     } else {
         format!("{name}{software}: {verdict}{}; {outage}", parts.join(", "))
     };
-    let harms = [
-        app.failed,
-        Some(app.rejected()),
-        audit.lost,
-        audit.duplicated,
-        audit.written_without_ack,
-        audit.skipped,
-    ];
-    (text, harms.iter().any(|count| *count > Some(0)))
+    let is_harmed = account.harm().iter().any(|(_, count)| count.at_least > 0);
+    (text, is_harmed || audit.written_without_ack > Some(0))
 }
 
-/// The wire shows the records that brokers rejected, but not those that the client failed by
-/// itself.
-fn failed(app: &App) -> Count {
-    app.failed
-        .map_or_else(|| Count::at_least(app.rejected()), Count::exactly)
-}
-
-/// The records of its problems. Without any, it has lost none if `measured` has a value.
-fn lost(app: &App, measured: Option<u64>, problems: &[Problem]) -> Count {
-    harmed_records(problems, &app.name, Kind::Lost).unwrap_or_else(|| measured.map(|_| 0).into())
+/// A loss that nothing has looked for is never 0.
+fn lost(account: &Account) -> String {
+    if account.lost == Count::UNKNOWN && account.to_check.is_some() {
+        NOT_CHECKED.to_owned()
+    } else {
+        account.lost.to_string()
+    }
 }
 
 /// One row for each application, and for each flow that is not that of one application. The worst
@@ -218,15 +213,16 @@ pub(crate) fn overview(findings: &Findings) -> Table {
         findings
             .apps
             .iter()
-            .filter_map(|app| Some((app, app.work.as_ref()?))),
+            .filter_map(|app| Some((app, app.work.as_ref()?, findings.account(&app.name)?))),
     );
     // A flow counts the outputs of failed sends as lost. Without one, "Lost 0" alone would hide
     // that failures are unknown.
-    let shows_failures = apps
-        .iter()
-        .any(|(app, _)| app.writes() && (own_flow(app).is_none() || failed(app) != Count::UNKNOWN));
+    let shows_failures = apps.iter().any(|(app, _, account)| {
+        app.writes()
+            && (own_flow(app).is_none() || account.failed.at_least > 0 || app.is_verifiable())
+    });
     let mut rows = Vec::new();
-    for &(app @ App { counts, audit, .. }, work) in &apps {
+    for &(app @ App { counts, audit, .. }, work, account) in &apps {
         let if_used = |is_used: bool, count| if is_used { known(count) } else { String::new() };
         let measured = |count: u64| (!app.is_unmeasured()).then_some(count);
         let reads = app.reads();
@@ -242,14 +238,13 @@ pub(crate) fn overview(findings: &Findings) -> Table {
                 if_used(writes, audit.duplicated),
             ],
         };
-        let lost = lost(app, flow.map_or(audit.lost, missing), &findings.problems);
-        let lost = if writes || flow.is_some() || lost.at_least > 0 {
-            lost.to_string()
+        let lost = if writes || reads {
+            lost(account)
         } else {
             String::new()
         };
         let failed = if shows_failures && writes {
-            failed(app).to_string()
+            account.failed.to_string()
         } else {
             String::new()
         };
@@ -283,7 +278,7 @@ pub(crate) fn overview(findings: &Findings) -> Table {
     for flow in findings.flows.iter().filter(|flow| {
         !apps
             .iter()
-            .any(|(app, _)| own_flow(app).is_some_and(|own| own.name == flow.name))
+            .any(|(app, ..)| own_flow(app).is_some_and(|own| own.name == flow.name))
     }) {
         let [input, output, lost, duplicated] = of_flow(flow);
         let unread = flow.counts.unread.map(grouped).unwrap_or_default();
@@ -410,8 +405,12 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
             span_ms(app.longest_outage_ms)
         };
         let mut counted = counted.map(known);
-        if !app.is_unmeasured() {
-            counted[1] = failed(app).to_string();
+        if let Some(account) = findings
+            .account(name)
+            .filter(|_| app.is_process() && !app.is_unmeasured())
+        {
+            counted[1] = account.failed.to_string();
+            counted[2] = lost(account);
         }
         records.row([name.clone()].into_iter().chain(counted).chain([outage]));
         let first = [

@@ -8,8 +8,9 @@ use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
 use crate::analyze::compare::gate::GateSubject;
+use crate::analyze::metrics::Unknown;
 use crate::analyze::problems::Kind;
-use crate::analyze::verdict::{Class, Damage, NOT_AUDITED, classes};
+use crate::analyze::verdict::{DAMAGE_EXCEEDED, NOT_AUDITED, classes};
 use crate::digits::joined;
 use crate::model::Window;
 use crate::report::replay::Replay;
@@ -29,6 +30,7 @@ pub(crate) fn subjects(
         .map(|cell| named(&cell.name))
         .collect();
     let mut usable = vec![0; subjects.len()];
+    let mut bounded = Vec::new();
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
         let Some(subject) = subjects.get_mut(run.variant) else {
             continue;
@@ -56,8 +58,16 @@ pub(crate) fn subjects(
         }
         if run.role != Role::Control && !matches!(state, State::Unusable(_)) {
             usable[run.variant] += 1;
-            add_values(&replay, subject);
+            bounded.extend(
+                add_values(&replay, subject)
+                    .into_iter()
+                    .map(|key| (run.variant, key)),
+            );
         }
+    }
+    // The runs with an exact value are the better ones, so their mean stands for nothing.
+    for (variant, key) in bounded {
+        subjects[variant].values.insert(key, Vec::new());
     }
     let untested = subjects
         .iter_mut()
@@ -69,8 +79,9 @@ pub(crate) fn subjects(
     Ok(subjects)
 }
 
-/// Each metric in the windows of an expectation that names none.
-fn add_values(replay: &Replay, subject: &mut GateSubject) {
+/// Each metric in the windows of an expectation that names none. Returns those that are only a bound.
+fn add_values(replay: &Replay, subject: &mut GateSubject) -> Vec<(&'static str, String)> {
+    let mut bounded = Vec::new();
     let metrics = replay.analysis().metrics(replay.findings());
     for metric in &metrics {
         let default = &metric.key.metric.info().window;
@@ -87,12 +98,14 @@ fn add_values(replay: &Replay, subject: &mut GateSubject) {
                 .chain(is_after.then(|| "after the steady state".to_owned())),
             " ",
         );
-        let values = subject
-            .values
-            .entry((metric.key.metric.name(), scope))
-            .or_default();
+        let key = (metric.key.metric.name(), scope);
+        if matches!(metric.value, Err(Unknown::AtLeast { .. })) {
+            bounded.push(key.clone());
+        }
+        let values = subject.values.entry(key).or_default();
         values.extend(metric.value.as_ref().ok().filter(|value| value.is_finite()));
     }
+    bounded
 }
 
 /// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass
@@ -124,7 +137,7 @@ fn problems(replay: &Replay) -> BTreeMap<String, String> {
         for position in problem
             .reasons
             .iter()
-            .filter(|position| classes[**position] == Class::Damage(Damage::Expectation))
+            .filter(|position| findings.reason_codes[**position] == DAMAGE_EXCEEDED)
         {
             if problem.kind == Kind::Lost {
                 gated.insert(

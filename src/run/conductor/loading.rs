@@ -159,11 +159,21 @@ impl Run<'_> {
             }
             Some(observer.as_ref()?.watch().await)
         };
+        let machine_use = load_test::MachineUse::start();
         let outcome = tokio::select! {
             outcome = load.run_until(steps, &intake.completed) => outcome,
             Some(never) = Box::pin(beside) => match never {},
         };
         drop(machine);
+        // A load test names the machine if that is its limit.
+        if !plan.is_load_test()
+            && let Some(percent) = machine_use.busy_percent()
+        {
+            events.emit(
+                self.clock.now(),
+                RunEvent::MachineBusy { percent }.into_event(),
+            );
+        }
         watch.finish().await;
         polling.abort();
         // Wait for the task, so that it emits nothing after the run's last event.

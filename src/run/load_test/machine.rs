@@ -36,6 +36,20 @@ pub(in crate::run) fn watch_machine(clock: Clock, events: EventSink) -> AbortOnD
     }))
 }
 
+/// Measures how busy the machine is from its creation on. Without `/proc` it measures nothing.
+pub(in crate::run) struct MachineUse(Option<(u64, u64)>);
+
+impl MachineUse {
+    pub(in crate::run) fn start() -> Self {
+        Self(ticks())
+    }
+
+    pub(in crate::run) fn busy_percent(&self) -> Option<u64> {
+        let ((busy_before, all_before), (busy, all)) = self.0.zip(ticks())?;
+        (100 * busy.saturating_sub(busy_before)).checked_div(all.saturating_sub(all_before))
+    }
+}
+
 /// The busy ticks and all ticks since the machine started. Time that a hypervisor took was not
 /// available either.
 fn ticks() -> Option<(u64, u64)> {

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-pub(super) use self::machine::watch_machine;
+pub(super) use self::machine::{MachineUse, watch_machine};
 pub(crate) use self::prometheus::MetricsEndpoints;
 pub(super) use self::storage::StorageCheck;
 use crate::clock::{Clock, micros};

@@ -22,6 +22,7 @@ const DEAD: Kind = Kind::Choice {
 const FAULTS: &[&str] = &[
     "error",
     "drop-ack",
+    "reject",
     "delay",
     "throttle",
     "stale-metadata",
@@ -89,6 +90,16 @@ static KEYS: Table = arguments(
             "Probability that a request is affected. Default: 1.",
         ),
         key(
+            "times",
+            Kind::Integer {
+                min: 1,
+                max: u32::MAX as u64,
+            },
+            Optional,
+            "times = 3",
+            "Number of requests of each client after which the fault affects no more. Default: no limit.",
+        ),
+        key(
             "for",
             Kind::Duration,
             Optional,
@@ -112,6 +123,15 @@ static KEYS: Table = arguments(
             Optional,
             "overlap = \"30s\"",
             "How long the old password or CA stays in use. Default: not at all.",
+        ),
+        key(
+            "unchanged",
+            Kind::Choice {
+                words: &["fail", "continue"],
+            },
+            Default("fail"),
+            "unchanged = \"continue\"",
+            "What the run does if the fault that ends has applied to no request.",
         ),
     ],
     &[],
@@ -151,15 +171,20 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     (is_known && has_keys).then_some(())?;
     let group = group.map(|group| group.value.to_owned());
-    let once = match access::fault_named(name, arguments) {
+    let may_change_nothing = arguments.choice("unchanged") == Some("continue");
+    let mut once = match access::fault_named(name, arguments) {
         Some(fault) => access::read((name, fault), group.clone(), arguments, scene)?,
         None => of_requests(name, group.clone(), arguments, scene)?,
     };
-    Some(if let Some(duration) = duration {
-        once.for_a_time(duration, with_rule(group, None, "none"))
-    } else {
-        once
-    })
+    let Some(duration) = duration else {
+        once.may_change_nothing = may_change_nothing;
+        return Some(once);
+    };
+    let repair = Operation {
+        may_change_nothing,
+        ..with_rule(group, None, "none")
+    };
+    Some(once.for_a_time(duration, repair))
 }
 
 fn of_requests(
@@ -192,6 +217,7 @@ fn of_requests(
             format!("throttle {}", show_duration(delay?)),
         ),
         "drop-ack" => (Some(Fault::LoseResponse(Duration::ZERO)), name.to_owned()),
+        "reject" => (Some(Fault::Reject), name.to_owned()),
         "reset" => (Some(Fault::LoseRequest(Duration::ZERO)), name.to_owned()),
         "stale-metadata" => (Some(Fault::StaleMetadata), name.to_owned()),
         "wrong-leader-hint" => (Some(Fault::WrongLeaderHint), name.to_owned()),
@@ -200,12 +226,20 @@ fn of_requests(
         _ => (None, name.to_owned()),
     };
     let api = names::api_key("Produce").filter(|_| name == "drop-ack");
+    let times = arguments.integer("times");
     let injection = fault.map(|fault| Rule {
         api,
+        times: times.unwrap_or(u64::MAX),
         share: share.unwrap_or(1.0),
         ..Rule::always(fault)
     });
-    let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
+    let mut what = what;
+    if let Some(share) = share {
+        what += &format!(", share {share}");
+    }
+    if let Some(times) = times {
+        what += &format!(", {}", crate::digits::counted(times as usize, "time"));
+    }
     Some(with_rule(group, injection, &what))
 }
 
@@ -254,21 +288,22 @@ fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'
 }
 
 fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+    const OF_REQUESTS: &[&str] = &["share", "times", "for"];
     let (required, optional): (&[&str], &[&str]) = match fault {
-        "error" => (&["api", "error"], &["share", "for"]),
-        "delay" => (&["api", "delay"], &["share", "for"]),
-        "throttle" => (&["delay"], &["share", "for"]),
+        "error" => (&["api", "error"], OF_REQUESTS),
+        "delay" => (&["api", "delay"], OF_REQUESTS),
+        "throttle" => (&["delay"], OF_REQUESTS),
         "dns-move" => (&[], &["broker", "dead"]),
         "dns-failure" => (&[], &["broker", "for"]),
         "dns-dead-first" => (&[], &["broker", "dead", "for"]),
         "auth-failure" => (&[], &["for"]),
         "new-password" | "new-ca" => (&[], &["overlap"]),
         "new-addresses" | "token-expiry" | "new-certificate" | "none" => (&[], &[]),
-        _ => (&[], &["share", "for"]),
+        _ => (&[], OF_REQUESTS),
     };
     let mut is_valid = true;
     for key in [
-        "api", "error", "delay", "share", "for", "broker", "dead", "overlap",
+        "api", "error", "delay", "share", "times", "for", "broker", "dead", "overlap",
     ] {
         if required.contains(&key) && !arguments.has(key) {
             let example = KEYS.key(key).map_or("", |key| key.example);
@@ -328,6 +363,16 @@ async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule
         .proxies
         .iter()
         .filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
+    if injection.is_some_and(|rule| rule.fault == Fault::Reject) {
+        let apps = proxies
+            .clone()
+            .filter_map(|(name, _)| step.injector.members.groups.get(name));
+        join_all(
+            apps.map(|app| Arc::clone(app).find_flow_topics())
+                .collect::<Vec<_>>(),
+        )
+        .await;
+    }
     step.request();
     let replaces = injection.is_none_or(|rule| rule.fault != Fault::NewAddresses);
     let of_access = proxies

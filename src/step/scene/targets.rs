@@ -27,9 +27,9 @@ const ROLES: [&str; 8] = [
 ];
 
 /// The pattern of all roles, for the schema.
-pub(crate) const ROLE_PATTERN: &str = r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
+pub(crate) const ROLE_PATTERN: &str = r"^(controller|random|all|leader-of\([A-Za-z0-9._-]+\)|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
 /// The pattern of a link's `from`: a role that selects one node, or `clients`.
-pub(crate) const SENDER_PATTERN: &str = r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
+pub(crate) const SENDER_PATTERN: &str = r"^(clients|controller|random|leader-of\([A-Za-z0-9._-]+\)|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
 
 /// A node or a role under `key`. Dedicated controllers are accepted.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
@@ -97,6 +97,17 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
     if let Some(name) = Rack::parse(text.value) {
         return rack(name, text, scene);
+    }
+    let argument = text
+        .value
+        .strip_prefix("leader-of(")
+        .and_then(|rest| rest.strip_suffix(')'));
+    if let Some(topic) = argument.filter(|argument| !argument.contains('/')) {
+        scene.topic(&At {
+            value: topic,
+            span: text.span.clone(),
+        })?;
+        return Some(Target::LeaderIn(topic.into()));
     }
     match words::call(text.value) {
         Some(("leader-of", topic, partition)) => {

@@ -253,7 +253,7 @@ fn has_logged_about(records: u64, app: &App, periods_ms: &[Range<i64>]) -> bool 
     counts.any(|count| is_about(count, records))
 }
 
-fn is_about(count: u64, records: u64) -> bool {
+pub(in crate::analyze) fn is_about(count: u64, records: u64) -> bool {
     records > 0 && 4 * count.abs_diff(records) <= records
 }
 

@@ -15,7 +15,7 @@ use std::ops::Range;
 pub(in crate::analyze) use self::app_fixes::fix_for;
 pub(in crate::analyze) use self::command::{Trial, VariedKey, change, entry, planned, topic_path};
 use self::libraries::Library;
-pub(in crate::analyze) use self::mechanisms::{ClientCause, is_failover};
+pub(in crate::analyze) use self::mechanisms::{ClientCause, is_about, is_failover};
 use self::rules::RULES;
 use super::damage::model::DamageCause;
 use crate::analyze::Analysis;

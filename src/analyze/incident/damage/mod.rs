@@ -11,18 +11,19 @@ pub(super) mod skips;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use self::model::{Damage, DamageCause, Harm};
+use self::model::{Damage, DamageCause};
 use self::proof::loss::Loss;
 use self::proof::{DamageProof, flows};
 use self::skips::Skipped;
 use super::advice::{Case, Proven};
 use super::model::Incident;
 use crate::analyze::Analysis;
-use crate::analyze::apps::model::App;
+use crate::analyze::apps::model::{App, Skip};
 use crate::analyze::effects::Flow;
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::digits::counted;
 use crate::ids::TopicPartition;
+use crate::model::problem::Kind;
 use crate::ordering::Order;
 use crate::record::apps::{SkipReason, owner_of};
 use crate::record::audit::AuditCounts;
@@ -38,7 +39,7 @@ struct DamageBuilder<'a> {
 /// Damage before its explanation and advice are added.
 #[derive(Clone, Debug)]
 struct DamageFinding {
-    kind: Harm,
+    kind: Kind,
     proof: DamageProof,
     records: u64,
     group: Option<String>,
@@ -50,7 +51,7 @@ struct DamageFinding {
 
 impl DamageFinding {
     /// Without a partition and incidents.
-    fn new(kind: Harm, proof: DamageProof, records: u64, group: Option<&str>) -> Self {
+    fn new(kind: Kind, proof: DamageProof, records: u64, group: Option<&str>) -> Self {
         let group = group.map(str::to_owned);
         Self {
             kind,
@@ -135,7 +136,7 @@ impl DamageBuilder<'_> {
             }
         };
         let without_position = DamageFinding::new(
-            Harm::Lost,
+            Kind::Lost,
             DamageProof::UNKNOWN,
             self.analysis.audit.lost_without_position(),
             None,
@@ -191,8 +192,8 @@ impl DamageBuilder<'_> {
             }
         };
         [
-            finding(Harm::Duplicated, |counts| counts.duplicated),
-            finding(Harm::Reordered, |counts| counts.out_of_order),
+            finding(Kind::Duplicated, |counts| counts.duplicated),
+            finding(Kind::Reordered, |counts| counts.out_of_order),
         ]
     }
 
@@ -213,7 +214,7 @@ impl DamageBuilder<'_> {
     fn skip_finding(&self, group: &str, records: u64, proof: DamageProof) -> DamageFinding {
         DamageFinding {
             incidents: self.skipping(group),
-            ..DamageFinding::new(Harm::Skipped, proof, records, Some(group))
+            ..DamageFinding::new(Kind::Skipped, proof, records, Some(group))
         }
     }
 
@@ -253,8 +254,8 @@ impl DamageBuilder<'_> {
                 ),
             )
         };
-        let dropped = finding(Harm::Lost, DamageProof::from_unacknowledged(app));
-        let displaced = finding(Harm::Lost, DamageProof::from_reused_sequences(app));
+        let dropped = finding(Kind::Lost, DamageProof::from_unacknowledged(app));
+        let displaced = finding(Kind::Lost, DamageProof::from_reused_sequences(app));
         let other_losses = audit
             .lost
             .unwrap_or(0)
@@ -272,33 +273,37 @@ impl DamageBuilder<'_> {
             dropped,
             displaced,
             self.explain_loss(&Loss::from_app(self.analysis, app), other_losses),
-            retried(Harm::Duplicated, audit.duplicated),
-            retried(Harm::Reordered, audit.out_of_order),
+            retried(Kind::Duplicated, audit.duplicated),
+            retried(Kind::Reordered, audit.out_of_order),
             skips,
         ]
     }
 
-    /// The offsets that an application passed over on the wire. If it reports what it reads, its
-    /// audit has the skipped records.
+    /// The records that an application passed over on the wire.
     fn not_fetched(app: &App) -> Vec<DamageFinding> {
+        let planned = app
+            .skips
+            .iter()
+            .map(|skip| &skip.what)
+            .filter(|skip| skip.is_planned);
+        let mut by_reason: BTreeMap<(SkipReason, bool), Vec<&Skip>> = BTreeMap::new();
+        for skip in app.harmful_skips().chain(planned) {
+            by_reason
+                .entry((skip.reason, skip.is_planned))
+                .or_default()
+                .push(skip);
+        }
         let mut findings = Vec::new();
-        for reason in [
-            SkipReason::Deleted,
-            SkipReason::Jump,
-            SkipReason::TopicRecreated,
-        ] {
-            let skips = app.skips.iter().map(|skip| &skip.what).filter(|skip| {
-                skip.reason == reason
-                    && (reason == SkipReason::Deleted || app.audit.skipped.is_none())
-            });
-            let Some(largest) = skips.clone().max_by_key(|skip| skip.offsets) else {
+        for skips in by_reason.into_values() {
+            let Some(largest) = skips.iter().max_by_key(|skip| skip.offsets) else {
                 continue;
             };
             let proof = DamageProof::from_skip(largest, app);
-            let records = skips.map(|skip| skip.offsets).sum();
+            let records = skips.iter().map(|skip| skip.records.at_least).sum();
             findings.push(DamageFinding {
                 partition: Some(largest.partition.clone()),
-                ..DamageFinding::new(Harm::Skipped, proof, records, Some(&app.name))
+                is_planned: largest.is_planned,
+                ..DamageFinding::new(Kind::Skipped, proof, records, Some(&app.name))
             });
         }
         findings
@@ -333,7 +338,11 @@ impl DamageBuilder<'_> {
         let effect = format!(
             "{}{group_suffix} {verb} {}",
             counted(records as usize, "record"),
-            if is_planned { "deleted" } else { kind.word() }
+            if is_planned {
+                "deleted"
+            } else {
+                kind.participle()
+            }
         );
         let mut explanation = match cause {
             _ if why.is_empty() => format!("{effect}."),

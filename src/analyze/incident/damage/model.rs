@@ -3,37 +3,7 @@
 use serde::Serialize;
 
 use crate::analyze::explanation::model::Advice;
-use crate::model::{Audited, GroupMetric, MetricId};
-
-/// What happened to the records, the worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Harm {
-    Lost,
-    Skipped,
-    Duplicated,
-    Reordered,
-}
-
-impl Harm {
-    pub(crate) fn metric(self) -> MetricId {
-        match self {
-            Self::Lost => MetricId::Audited(Audited::Lost),
-            Self::Skipped => MetricId::Group(GroupMetric::Skipped),
-            Self::Duplicated => MetricId::Audited(Audited::Duplicated),
-            Self::Reordered => MetricId::Audited(Audited::OutOfOrder),
-        }
-    }
-
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            Self::Lost => "lost",
-            Self::Skipped => "skipped",
-            Self::Duplicated => "duplicated",
-            Self::Reordered => "reordered",
-        }
-    }
-}
+use crate::model::problem::Kind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -65,7 +35,7 @@ pub(crate) enum DamageCause {
 /// The records of one group or application that one cause has harmed in one way.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Damage {
-    pub(crate) kind: Harm,
+    pub(crate) kind: Kind,
     pub(crate) cause: DamageCause,
     pub(crate) records: u64,
     /// `None`: there were too many ranges of lost records to keep them all.

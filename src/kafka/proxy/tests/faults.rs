@@ -524,6 +524,34 @@ fn a_wrong_hint_names_the_listener_of_another_broker() {
 }
 
 #[test]
+fn only_records_that_the_owner_allows_are_rejected_for_good() {
+    #[derive(Debug)]
+    struct Allows(bool);
+    impl crate::kafka::proxy::model::ProxyOwner for Allows {
+        fn may_reject(
+            &self,
+            _: &crate::ids::TopicName,
+            _: &crate::kafka::wire::log::RecordEntry<'_>,
+        ) -> bool {
+            self.0
+        }
+    }
+    for version in versions::<ProduceRequest>() {
+        for (is_allowed, error, forwarded) in
+            [(true, Some(ErrorCode::INVALID_RECORD), 0), (false, None, 1)]
+        {
+            let mut connection = Connection::with(Fault::Reject);
+            connection.view.owner = Some(std::sync::Arc::new(Allows(is_allowed)));
+            connection.sample::<ProduceRequest>(version);
+            assert_eq!(
+                (connection.partitions()[0].error, connection.forwarded),
+                (error, forwarded)
+            );
+        }
+    }
+}
+
+#[test]
 fn a_corrupt_batch_differs_in_one_byte_and_fails_its_checksum() {
     let log =
         |mut response: FetchResponse| response.responses[0].partitions[0].records.take().unwrap();

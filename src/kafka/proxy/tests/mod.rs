@@ -120,6 +120,7 @@ impl Connection {
             ProxyEvent::Response { reply, .. } => self.replies.push(reply.clone()),
             ProxyEvent::Injected(time) => self.injected.push(time),
             ProxyEvent::Fired { rule, .. } => self.fired.push(rule),
+            ProxyEvent::RejectedForGood => {}
             other => panic!("{other:?} is for the owner of the sockets to report"),
         };
         let broker = BrokerId(1);

@@ -1,6 +1,7 @@
 //! The words for each kind of harm: its row in the table, and its clause in the answer.
 
-use crate::analyze::compare::harm::{HarmFinding, HarmKind, VariantHarm};
+use crate::analyze::compare::harm::{HarmFinding, VariantHarm};
+use crate::analyze::problems::Kind;
 use crate::digits::{grouped, listed, moment_ms};
 
 /// More clients are only counted.
@@ -13,54 +14,58 @@ struct Words {
     none: &'static str,
 }
 
-fn words(kind: HarmKind) -> Words {
+fn words(kind: Kind) -> Words {
     let (label, some, none) = match kind {
-        HarmKind::Lost => ("Lost records", "lost {} record(s)", "lost none"),
-        HarmKind::Skipped => ("Skipped records", "skipped {} record(s)", "skipped none"),
-        HarmKind::Failed => ("Failed records", "had {} failed record(s)", "had none"),
-        HarmKind::Crashes => ("Crashes", "had {} crash(es)", "had none"),
-        HarmKind::Hangs => ("Hangs", "hung", "did not hang"),
-        HarmKind::Reordered => (
+        Kind::Lost => ("Lost records", "lost {} record(s)", "lost none"),
+        Kind::Skipped => ("Skipped records", "skipped {} record(s)", "skipped none"),
+        Kind::Failed => ("Failed records", "had {} failed record(s)", "had none"),
+        Kind::Crash => ("Crashes", "had {} crash(es)", "had none"),
+        Kind::Hang => ("Hangs", "hung", "did not hang"),
+        Kind::Reordered => (
             "Reordered records",
             "had {} reordered record(s)",
             "had none",
         ),
-        HarmKind::Duplicated => (
+        Kind::Duplicated => (
             "Duplicated records",
             "had {} duplicated record(s)",
             "had none",
         ),
-        HarmKind::FailedChecks => ("Failed checks", "failed {} check(s)", "failed none"),
-        HarmKind::ClientBugs => ("Client bugs", "showed {} client bug(s)", "showed none"),
-        HarmKind::FailedRequests => (
+        Kind::NotMet => ("Failed checks", "failed {} check(s)", "failed none"),
+        Kind::ClientBug => ("Client bugs", "showed {} client bug(s)", "showed none"),
+        Kind::FailedRequests => (
             "Clients with failed requests",
             "had failed requests",
             "had none",
         ),
-        HarmKind::Shortfall => (
+        Kind::Shortfall => (
             "Shortfall in records (estimated)",
             "wrote about {} record(s) fewer than at the usual rate",
             "had no shortfall",
         ),
-        HarmKind::Lag => ("Clients that fell behind", "fell behind", "kept up"),
-        HarmKind::ClientOutage => (
+        Kind::Lag => ("Clients that fell behind", "fell behind", "kept up"),
+        Kind::Outage => (
             "Outage caused mainly by the client",
             "was the main cause of an outage of {}",
             "was not",
         ),
-        HarmKind::LoggedErrors => ("Logged errors", "logged {} error(s)", "logged none"),
+        // A comparison has no rows for these.
+        Kind::EndedEarly | Kind::Unknown | Kind::Deleted | Kind::Warnings => {
+            ("Other problems", "had {} other problem(s)", "had none")
+        }
+        Kind::LoggedErrors => ("Logged errors", "logged {} error(s)", "logged none"),
     };
     Words { label, some, none }
 }
 
-pub(super) fn label(kind: HarmKind) -> &'static str {
+pub(super) fn label(kind: Kind) -> &'static str {
     words(kind).label
 }
 
 /// `95`, `at least 95` or `80 to 101`.
-fn amount(kind: HarmKind, harm: VariantHarm) -> String {
+fn amount(kind: Kind, harm: VariantHarm) -> String {
     let [min, max] = [harm.min, harm.max].map(|count| match kind {
-        HarmKind::ClientOutage => moment_ms(count.cast_signed()),
+        Kind::Outage => moment_ms(count.cast_signed()),
         _ => grouped(count),
     });
     let bound = if harm.is_exact { "" } else { "at least " };
@@ -79,7 +84,7 @@ fn affected_runs(harm: VariantHarm) -> String {
     }
 }
 
-pub(super) fn cell(kind: HarmKind, harm: VariantHarm) -> String {
+pub(super) fn cell(kind: Kind, harm: VariantHarm) -> String {
     match (harm.max, harm.is_exact) {
         (0, true) => "0".to_owned(),
         (0, false) => "unknown".to_owned(),

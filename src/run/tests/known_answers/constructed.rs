@@ -899,6 +899,7 @@ fn flow() -> FlowResult {
         ..FlowCounts::default()
     };
     FlowResult {
+        is_inferred: false,
         name: "copy".to_owned(),
         from: Some("orders".into()),
         may_be_filter: false,

@@ -1,6 +1,6 @@
 //! The causes of damage that an application's requests show.
 
-use super::{DamageCause, DamageProof, Harm, RESET};
+use super::{DamageCause, DamageProof, Kind, RESET};
 use crate::analyze::apps::model::{App, Skip, Timed};
 use crate::digits::{counted, listed, seconds};
 use crate::ordering::Order;
@@ -11,7 +11,7 @@ const JUMPS_NAMED_MAX: usize = 3;
 impl DamageProof {
     /// It has no producer ID, and sent a batch again, or lost a response while its process kept
     /// running. Idempotence would not keep a new process from sending a record again.
-    pub(in crate::analyze::incident::damage) fn from_app_retries(kind: Harm, app: &App) -> Self {
+    pub(in crate::analyze::incident::damage) fn from_app_retries(kind: Kind, app: &App) -> Self {
         let counts = &app.counts;
         let has_retried =
             counts.retried_batches > 0 || (counts.unanswered_batches > 0 && app.exits.is_empty());

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::{DamageCause, DamageProof, Harm};
+use super::{DamageCause, DamageProof, Kind};
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::{AttributedFinding, Flow};
 use crate::analyze::incident::damage::DamageFinding;
 use crate::digits::{counted, seconds};
-use crate::record::effects::FindingKind;
+use crate::record::effects::{FindingKind, LossEvent, LossEventKind};
 
 /// The timestamp of an input can be this far from the time at which it was read.
 const INPUT_TIME_ERROR: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ fn explain(
         is_at_final_stop,
     }: &AttributedFinding,
     app: &App,
-) -> Option<(Harm, DamageCause, String)> {
+) -> Option<(Kind, DamageCause, String)> {
     let moment = |ms: i64| format!("{} s", seconds(ms * 1_000));
     if *is_at_final_stop {
         let at = moment(app.final_stop_ms?);
@@ -75,7 +75,7 @@ fn explain(
             "it had committed their offsets, but written no outputs for them, when the final stop \
              ended it at {at}"
         );
-        return Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why));
+        return Some((Kind::Lost, DamageCause::CommittedBeforeProcessing, why));
     }
     if incident.is_none() {
         return None;
@@ -84,10 +84,17 @@ fn explain(
     let margin_ms = INPUT_TIME_ERROR.as_millis() as i64;
     // Only the end of a process after the last of these inputs was sent can have lost or repeated
     // all of them.
-    let exit = app
-        .exits
-        .iter()
-        .find(|exit| exit.at_ms + margin_ms >= last_ms);
+    let exit = app.exits.iter().find(|exit| match records.lost_at {
+        Some(LossEvent {
+            event: LossEventKind::Exit,
+            at_ms,
+        }) => exit.at_ms >= at_ms - 1,
+        Some(LossEvent {
+            event: LossEventKind::Rejection,
+            ..
+        }) => false,
+        None => exit.at_ms + margin_ms >= last_ms,
+    });
     let early = app
         .early_commits
         .iter()
@@ -102,7 +109,7 @@ fn explain(
             if let Some(exit) = exit {
                 why += &format!("; its process ended at {}", moment(exit.at_ms));
             }
-            Some((Harm::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
+            Some((Kind::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
         }
         (FindingKind::Missing, None, Some(exit))
             if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) =>
@@ -112,7 +119,17 @@ fn explain(
                  at {}",
                 moment(exit.at_ms)
             );
-            Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why))
+            Some((Kind::Lost, DamageCause::CommittedBeforeProcessing, why))
+        }
+        (FindingKind::Missing, None, None) => {
+            let rejection = records
+                .lost_at
+                .filter(|lost| lost.event == LossEventKind::Rejection)?;
+            let why = format!(
+                "their outputs got an error at {}, and it went on without them",
+                moment(rejection.at_ms)
+            );
+            Some((Kind::Lost, DamageCause::Unknown, why))
         }
         (FindingKind::Duplicated, _, Some(exit)) => {
             let replay = app.resumed.iter().find(|resumed| {
@@ -126,7 +143,7 @@ fn explain(
                  {resumed}, {} before its last position",
                 counted(back as usize, "offset")
             );
-            Some((Harm::Duplicated, DamageCause::ReplayAfterCrash, why))
+            Some((Kind::Duplicated, DamageCause::ReplayAfterCrash, why))
         }
         _ => None,
     }

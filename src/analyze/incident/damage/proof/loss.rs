@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{DamageCause, DamageProof, Harm};
+use super::{DamageCause, DamageProof, Kind};
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::{Election, LossAtPosition, Restart};
@@ -131,7 +131,7 @@ impl DamageBuilder<'_> {
                 .collect(),
             is_planned: self.is_planned_deletion(cause, loss),
             ..DamageFinding::new(
-                Harm::Lost,
+                Kind::Lost,
                 DamageProof::new(cause, why),
                 records,
                 Some(loss.group),

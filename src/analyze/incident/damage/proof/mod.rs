@@ -5,9 +5,10 @@ mod apps;
 pub(super) mod flows;
 pub(super) mod loss;
 
-use super::model::{DamageCause, Harm};
+use super::model::DamageCause;
 use super::skips::Skipped;
 use crate::analyze::Analysis;
+use crate::model::problem::Kind;
 
 #[derive(Clone, Debug)]
 pub(super) struct DamageProof {
@@ -36,7 +37,7 @@ impl DamageProof {
     }
 
     /// A built-in producer was seen to retry, and not to use a producer ID.
-    pub(super) fn from_retries(kind: Harm, group: &str, analysis: &Analysis) -> Self {
+    pub(super) fn from_retries(kind: Kind, group: &str, analysis: &Analysis) -> Self {
         let has_retried = analysis.audit.retries_of(group).next().is_some();
         if has_retried && !analysis.signals.shows_producer_id(group) {
             Self::retried(kind)
@@ -45,8 +46,8 @@ impl DamageProof {
         }
     }
 
-    fn retried(kind: Harm) -> Self {
-        if kind == Harm::Duplicated {
+    fn retried(kind: Kind) -> Self {
+        if kind == Kind::Duplicated {
             Self::new(
                 DamageCause::RetryWithoutIdempotence,
                 "the producer retried batches, and a leader wrote them a second time",
