@@ -9,6 +9,7 @@ mod last_failures;
 mod own_delays;
 mod own_verdicts;
 mod problems;
+mod programs;
 mod referee;
 mod settings;
 mod twins;

@@ -114,6 +114,12 @@ impl Running {
         self.child.id()
     }
 
+    /// For a program that needs more than the usual time.
+    pub(crate) fn within(mut self, lifetime: Duration) -> Self {
+        self.deadline = self.clock.now() + lifetime;
+        self
+    }
+
     /// Sends a signal, such as `INT`.
     pub(crate) fn signal(&self, name: &str) {
         signal(&self.child, name);

@@ -18,6 +18,7 @@ mod long_outage;
 mod matrix;
 mod operations;
 mod perf_test;
+mod programs;
 mod progress;
 mod properties;
 mod safety;

@@ -33,20 +33,30 @@ fn apps_file(directory: &Path) -> String {
 }
 
 /// The orders that a service has read, but whose invoice was never acknowledged, or was truncated.
-fn lost_orders(record: &str) -> usize {
+pub(super) fn lost_orders(record: &str) -> usize {
     let mut orders = BTreeSet::new();
+    let mut done = BTreeSet::new();
+    let mut given = BTreeSet::new();
     let mut invoices: Vec<(&str, &str, u64)> = Vec::new();
     for line in record.lines() {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["got", id] => {
                 orders.insert(id);
             }
+            ["done", id] => {
+                done.insert(id);
+            }
             ["wrote", id, partition, offset] => {
                 // An offset that is given out again shows that the log was truncated there.
                 let offset = offset.parse().unwrap();
-                invoices.retain(|(_, earlier_partition, earlier_offset)| {
-                    *earlier_partition != partition || *earlier_offset < offset
-                });
+                if !given.insert((partition, offset)) {
+                    invoices.retain(|(_, earlier_partition, earlier_offset)| {
+                        *earlier_partition != partition || *earlier_offset < offset
+                    });
+                    given.retain(|(earlier_partition, earlier_offset)| {
+                        *earlier_partition != partition || *earlier_offset <= offset
+                    });
+                }
                 invoices.push((id, partition, offset));
             }
             _ => panic!("{line}"),
@@ -55,7 +65,7 @@ fn lost_orders(record: &str) -> usize {
     for (id, ..) in invoices {
         orders.remove(id);
     }
-    orders.len()
+    orders.difference(&done).count()
 }
 
 #[tokio::test]
