@@ -30,6 +30,9 @@ const REJECT_WRITES: &str = r#"fault = "error", api = "Produce", error = "NOT_EN
 const HOLD: &str = r#"hold = "35s""#;
 const MET: &str = r#"wait = { for = "apps-met", within = "35s", unmet = "continue" }"#;
 
+/// Just after a write, a service that collects its inputs holds none.
+const NEXT_BATCH: &str = r#"wait = { for = "700ms" }"#;
+
 /// Without a committed offset, a restarted consumer goes where `auto.offset.reset` says. Kafka
 /// Streams commits every 30 s.
 const COMMITTED: &str = r#"wait = { for = "apps-committed", within = "40s", unmet = "continue" }"#;
@@ -294,8 +297,9 @@ fn actions(
                     app.name
                 )
             };
+            let with_work = [MET, NEXT_BATCH].map(str::to_owned);
             settled(
-                [MET.to_owned()]
+                with_work
                     .into_iter()
                     .chain(services().map(restart))
                     .collect(),
