@@ -226,9 +226,9 @@ fn each_client_bug_is_found_only_in_the_broken_program() {
         ("rebalance-storm", &["FAIL rebalance_loop", "PASS"]),
         ("producer-leak", &["FAIL leak", "PASS"]),
         ("recreated-skip", &["FAIL offset_jump [none]"]),
-        // Both skip what retention has removed. The second also skips the rest, as its
+        // The plan's retention has removed records of both. The second also skips the rest, as its
         // `auto.offset.reset` says.
-        ("retention", &["FAIL", "FAIL"]),
+        ("retention", &["PASS", "FAIL"]),
     ]);
 }
 
