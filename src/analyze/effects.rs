@@ -197,6 +197,9 @@ fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -
     closest(finding, apps, of_steps().filter(is_own)).or_else(|| closest(finding, apps, of_steps()))
 }
 
+/// A healthy follower has a record within this time.
+const REPLICATION_MS: i64 = 500;
+
 /// The last incident of the cluster or of the flow's applications that had begun at this time,
 /// unless it was over.
 fn incident_at(at_ms: i64, apps: &[String], incidents: &[Incident]) -> Option<u32> {
@@ -343,7 +346,14 @@ fn attribute(
         if let Some(LossEvent { event, at_ms }) = records.lost_at {
             let is_at_final_stop = event == LossEventKind::Exit
                 && own().any(|app| app.final_stop_ms.is_some_and(|stop_ms| stop_ms <= at_ms));
-            let incident = incident_at(at_ms, names, incidents).filter(|_| !is_at_final_stop);
+            // A leader that is killed loses what it has acknowledged just before.
+            let ahead_ms = if event == LossEventKind::UnreplicatedWrite {
+                REPLICATION_MS
+            } else {
+                0
+            };
+            let incident =
+                incident_at(at_ms + ahead_ms, names, incidents).filter(|_| !is_at_final_stop);
             return AttributedFinding {
                 records,
                 incident,
@@ -457,13 +467,9 @@ pub(super) fn flow_option(settings: &Settings, from: &TopicName, to: Option<&Top
 }
 
 /// Some services drop stale or superseded inputs when they are behind. So an inferred flow counts
-/// as missing only what an error, an exit or the `truncated` outputs explain, and returns the
+/// as missing only what an error, an exit or a write with `acks=1` explains, and returns the
 /// number of the others.
-fn keep_explained_losses(
-    counts: &mut FlowCounts,
-    findings: &mut Vec<FlowFinding>,
-    truncated: u64,
-) -> u64 {
+fn keep_explained_losses(counts: &mut FlowCounts, findings: &mut Vec<FlowFinding>) -> u64 {
     let missing = |event: Option<LossEventKind>| -> u64 {
         let with_event = findings.iter().filter(|finding| {
             finding.kind == FindingKind::Missing && finding.lost_at.map(|lost| lost.event) == event
@@ -471,9 +477,7 @@ fn keep_explained_losses(
         with_event.map(|finding| finding.count).sum()
     };
     let mut unexplained = missing(None);
-    if unexplained <= truncated {
-        return 0;
-    }
+
     // A service that often drops inputs can also have dropped the last ones before an exit.
     let at_exits = missing(Some(LossEventKind::Exit));
     let do_exits_explain = at_exits > unexplained;
@@ -532,8 +536,7 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
     unknown.extend(late_start(before_start_until_ms, incidents));
     let is_incomplete = is_inferred && !std::mem::take(&mut unknown).is_empty();
     let unexplained = if is_inferred {
-        let truncated = own().filter_map(|app| app.audit.lost).sum();
-        keep_explained_losses(&mut counts, &mut findings, truncated)
+        keep_explained_losses(&mut counts, &mut findings)
     } else {
         0
     };

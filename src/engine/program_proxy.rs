@@ -96,6 +96,18 @@ impl ProxyOwner for Program {
         }
     }
 
+    fn follows_writes(&self) -> bool {
+        self.outputs
+            .as_ref()
+            .is_some_and(|outputs| outputs.follows_writes())
+    }
+
+    fn sent_with_acks_1(&self, record: &RecordEntry<'_>) {
+        if let Some(outputs) = &self.outputs {
+            outputs.sent_with_acks_1(record, self.clock.now());
+        }
+    }
+
     fn may_reject(&self, topic: &TopicName, record: &RecordEntry<'_>) -> bool {
         self.outputs
             .as_ref()

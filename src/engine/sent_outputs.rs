@@ -1,5 +1,5 @@
-//! What the proxy of an application remembers of its outputs: which of them got an error, and
-//! which the fault `reject` may hit.
+//! What the proxy of an application remembers of its outputs: which of them got an error or were
+//! sent with `acks=1`, and which the fault `reject` may hit.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
@@ -12,8 +12,9 @@ use crate::clock::Moment;
 use crate::ids::TopicName;
 use crate::kafka::wire::log::RecordEntry;
 use crate::load::id::RecordId;
+use crate::record::effects::LossEventKind;
 
-/// Further errors are not remembered, and nothing is rejected any more.
+/// Further errors and writes are not remembered, and nothing is rejected any more.
 const REMEMBERED_MAX: usize = 1_000_000;
 
 #[derive(Debug)]
@@ -30,6 +31,10 @@ struct State {
     /// The hashed keys of the outputs without an ID that got an error. A retry can have another
     /// value, such as one with a new timestamp.
     keys: FxHashSet<u64>,
+    /// When an output of each input was last sent with `acks=1`.
+    unreplicated: FxHashMap<RecordId, Moment>,
+    /// All such records, with or without an ID.
+    unreplicated_records: usize,
 }
 
 impl State {
@@ -64,6 +69,19 @@ impl SentOutputs {
         state.errors.extend(ids.into_iter().map(|id| (id, now)));
     }
 
+    pub(super) fn follows_writes(&self) -> bool {
+        self.state.lock().unreplicated_records < REMEMBERED_MAX
+    }
+
+    pub(super) fn sent_with_acks_1(&self, entry: &RecordEntry<'_>, now: Moment) {
+        let ids = self.ids(entry);
+        let mut state = self.state.lock();
+        state.unreplicated_records += 1;
+        state
+            .unreplicated
+            .extend(ids.into_iter().map(|id| (id, now)));
+    }
+
     /// Only a flow shows what became of a rejected record, and a retry must be able to succeed.
     pub(super) fn may_reject(&self, topic: &TopicName, entry: &RecordEntry<'_>) -> bool {
         let ids = self.ids(entry);
@@ -86,13 +104,24 @@ impl SentOutputs {
         !self.state.lock().flow_topics.is_empty()
     }
 
-    pub(super) fn errors(&self) -> FxHashMap<RecordId, Moment> {
-        self.state.lock().errors.clone()
+    /// For each input, the last event at which its output can have been lost.
+    pub(super) fn last_events(&self) -> FxHashMap<RecordId, (LossEventKind, Moment)> {
+        let state = self.state.lock();
+        let mut events = FxHashMap::default();
+        for (id, at) in &state.unreplicated {
+            events.insert(*id, (LossEventKind::UnreplicatedWrite, *at));
+        }
+        for (id, at) in &state.errors {
+            if state.unreplicated.get(id) <= Some(at) {
+                events.insert(*id, (LossEventKind::Rejection, *at));
+            }
+        }
+        events
     }
 }
 
 #[test]
-fn only_a_first_attempt_for_a_flow_may_be_rejected() {
+fn a_retry_is_never_rejected_and_replaces_the_error() {
     use crate::ids::ProducerIndex;
     use crate::kafka::wire::headers::HeaderBuffer;
     use crate::kafka::wire::log::LogRecord;
@@ -121,4 +150,12 @@ fn only_a_first_attempt_for_a_flow_may_be_rejected() {
     outputs.got_error(&first, Moment(1));
     assert!(!outputs.may_reject(&"invoices".into(), &retry));
     assert!(outputs.may_reject(&"invoices".into(), &other));
+
+    let last_events = || Vec::from_iter(outputs.last_events().into_values());
+    assert_eq!(last_events(), [(LossEventKind::Rejection, Moment(1))]);
+    outputs.sent_with_acks_1(&retry, Moment(2));
+    assert_eq!(
+        last_events(),
+        [(LossEventKind::UnreplicatedWrite, Moment(2))]
+    );
 }

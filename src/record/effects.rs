@@ -83,6 +83,8 @@ pub(crate) enum LossEventKind {
     Exit,
     /// The last attempt to write their outputs got an error.
     Rejection,
+    /// Their outputs were last sent with `acks=1`, so a leader could acknowledge and then lose them.
+    UnreplicatedWrite,
 }
 
 /// The topics that one application reads and writes.

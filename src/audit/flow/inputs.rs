@@ -297,6 +297,10 @@ impl Inputs {
     }
 
     /// Whether the input has more outputs so far than records with its ID.
+    pub(super) fn has_output(&self, slot: u32) -> bool {
+        self.list[slot as usize].outputs > 0
+    }
+
     pub(super) fn has_surplus(&self, slot: u32) -> bool {
         self.outputs(slot) > self.sends.get(&slot).map_or(1, |sends| sends.all)
     }

@@ -402,29 +402,37 @@ impl FlowCheck {
             && !is_any_absent
     }
 
-    /// By slot. Errors that follow each other closely are one event.
+    /// By slot. Sends that follow each other closely are one event.
     fn loss_events(&mut self) -> FxHashMap<u32, LossEvent> {
-        let errors = self.setup.readers.errors.iter();
-        let mut rejected = Vec::from_iter(
-            errors.filter_map(|(id, at_ms)| Some((*at_ms, self.inputs.find(Id::Generated(*id))?))),
-        );
-        rejected.order_by_key(|(at_ms, _)| *at_ms);
+        let mut sends = Vec::new();
+        for (id, event) in &self.setup.readers.send_events {
+            let slot = self.inputs.find(Id::Generated(*id));
+            sends.extend(
+                slot.filter(|slot| !self.inputs.has_output(*slot))
+                    .map(|slot| (*event, slot)),
+            );
+        }
+        sends.order_by_key(|(event, _)| *event);
+        let is_same = |(earlier, _): &(LossEvent, u32), (later, _): &(LossEvent, u32)| {
+            later.event == earlier.event && later.at_ms - earlier.at_ms <= GAP_MS
+        };
         let mut events = FxHashMap::default();
-        for series in rejected.chunk_by(|earlier, later| later.0 - earlier.0 <= GAP_MS) {
-            let event = LossEvent {
-                event: LossEventKind::Rejection,
-                at_ms: series[0].0,
-            };
-            events.extend(series.iter().map(|(_, slot)| (*slot, event)));
+        for series in sends.chunk_by(is_same) {
+            events.extend(series.iter().map(|(_, slot)| (*slot, series[0].0)));
         }
         for (slot, at_ms) in self.inputs.unwritten_at_exits() {
-            events.insert(
-                slot,
-                LossEvent {
-                    event: LossEventKind::Exit,
-                    at_ms,
-                },
-            );
+            let was_written = events
+                .get(&slot)
+                .is_some_and(|sent| sent.event == LossEventKind::UnreplicatedWrite);
+            if !was_written {
+                events.insert(
+                    slot,
+                    LossEvent {
+                        event: LossEventKind::Exit,
+                        at_ms,
+                    },
+                );
+            }
         }
         events
     }

@@ -9,7 +9,7 @@ use super::topics::is_changelog;
 use crate::ids::{TopicName, TopicPartition};
 use crate::load::id::RecordId;
 use crate::ordering::CollectTree;
-use crate::record::effects::{AppTopics, upstream_of};
+use crate::record::effects::{AppTopics, LossEvent, upstream_of};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReadPosition {
@@ -31,8 +31,8 @@ pub(crate) struct AppProgress {
     pub(crate) read_back: BTreeMap<TopicPartition, i64>,
     /// The offsets that it had committed when a process ended, each with that time in milliseconds of the run.
     pub(crate) commits_at_exits: BTreeMap<TopicPartition, BTreeMap<i64, i64>>,
-    /// When an output of each input last got an error.
-    pub(crate) errors: FxHashMap<RecordId, i64>,
+    /// When an output of each input last got an error, or was sent with `acks=1`.
+    pub(crate) send_events: FxHashMap<RecordId, LossEvent>,
 }
 
 impl AppProgress {
@@ -88,7 +88,7 @@ pub(crate) struct Readers {
     pub(crate) other_outputs: BTreeSet<TopicName>,
     /// See [`AppProgress`] for these two.
     pub(crate) commits_at_exits: BTreeMap<TopicPartition, BTreeMap<i64, i64>>,
-    pub(crate) errors: FxHashMap<RecordId, i64>,
+    pub(crate) send_events: FxHashMap<RecordId, LossEvent>,
 }
 
 impl Readers {
@@ -161,7 +161,7 @@ impl Readers {
                 .or_default()
                 .extend(commits);
         }
-        self.errors.extend(&progress.errors);
+        self.send_events.extend(&progress.send_events);
     }
 }
 

@@ -548,3 +548,24 @@ fn only_the_last_inputs_before_a_commit_were_lost_at_an_exit() {
         [(Some(0), None), (Some(200), Some(700))]
     );
 }
+
+#[test]
+fn a_truncated_output_was_lost_when_it_was_sent_and_not_with_its_input() {
+    let mut setup = setup("generated", committed(4));
+    for (sequence, at_ms) in [(0, 58_000), (1, 60_000), (2, 61_000)] {
+        let author = ProducerKey::new(1, SEED, ProducerIndex(0));
+        let event = LossEvent {
+            event: LossEventKind::UnreplicatedWrite,
+            at_ms,
+        };
+        setup
+            .readers
+            .send_events
+            .insert(RecordId { author, sequence }, event);
+    }
+    let findings = check(setup, FOUR, "x #0; x #3", "").findings;
+    let found = findings
+        .iter()
+        .map(|finding| (finding.count, finding.lost_at.map(|lost| lost.at_ms)));
+    assert_eq!(Vec::from_iter(found), [(2, Some(60_000))]);
+}

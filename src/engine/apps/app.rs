@@ -34,6 +34,7 @@ use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::ordering::CollectTree;
 use crate::record::apps::{Exit, ProcessState};
+use crate::record::effects::LossEvent;
 
 const ACTS_MAX: usize = 16;
 
@@ -173,11 +174,19 @@ impl App {
     /// Its times count from `steady`.
     pub(super) fn progress(&self, steady: Moment) -> AppProgress {
         let run_ms = |at: Moment| at.micros_from(steady) / 1_000;
-        let errors = self
+        let send_events = self
             .outputs
-            .errors()
+            .last_events()
             .into_iter()
-            .map(|(id, at)| (id, run_ms(at)))
+            .map(|(id, (event, at))| {
+                (
+                    id,
+                    LossEvent {
+                        event,
+                        at_ms: run_ms(at),
+                    },
+                )
+            })
             .collect();
         let tracker = self.wire.tracker();
         let mut commits_at_exits = BTreeMap::new();
@@ -190,7 +199,7 @@ impl App {
             outputs: tracker.outputs(),
             read_back: tracker.read_back(),
             commits_at_exits,
-            errors,
+            send_events,
             ..AppProgress::default()
         }
     }

@@ -63,6 +63,13 @@ pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     /// The client is about to get an error for this record.
     fn got_error(&self, _record: &RecordEntry<'_>) {}
 
+    /// Whether [`Self::sent_with_acks_1`] is worth decoding a request.
+    fn follows_writes(&self) -> bool {
+        false
+    }
+
+    fn sent_with_acks_1(&self, _record: &RecordEntry<'_>) {}
+
     /// Whether [`Fault::Reject`] may hit this record.
     fn may_reject(&self, _topic: &TopicName, _record: &RecordEntry<'_>) -> bool {
         false

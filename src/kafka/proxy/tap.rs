@@ -222,6 +222,14 @@ impl Tap {
                 .is_some_and(|rule| rule.fault == Fault::Reject)
                 && produce.resent.is_empty()
                 && may_be_rejected(&frame.slice(4..), version, context.view);
+            if produce.acks == 1
+                && let Some(owner) = &context.view.owner
+                && owner.follows_writes()
+            {
+                request::visit_records(&frame.slice(4..), version, context.view, |_, entry| {
+                    owner.sent_with_acks_1(entry);
+                });
+            }
         }
         self.tokens = sasl_tokens(&header).map_err(invalid)?;
         let is_first = !std::mem::replace(&mut self.has_begun, true);

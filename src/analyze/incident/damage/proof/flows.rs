@@ -90,7 +90,7 @@ fn explain(
             at_ms,
         }) => exit.at_ms >= at_ms - 1,
         Some(LossEvent {
-            event: LossEventKind::Rejection,
+            event: LossEventKind::Rejection | LossEventKind::UnreplicatedWrite,
             ..
         }) => false,
         None => exit.at_ms + margin_ms >= last_ms,
