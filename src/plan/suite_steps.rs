@@ -15,14 +15,14 @@ pub(super) struct Targets<'a> {
 
 const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
 
-/// Longer than the usual session of 45 s. If an application has not recovered by then, the
+/// Some libraries have a session of 60 s, and then need time to start. If an application has not recovered by then, the
 /// remaining steps are dropped: restarting it again would hide that it hangs.
-const RECOVERED: &str = r#"wait = { for = "apps-recovered", within = "70s" }"#;
+const RECOVERED: &str = r#"wait = { for = "apps-recovered", within = "120s" }"#;
 
 /// For faults after which no step restarts an application. A hang stays visible there, so the other
 /// applications can go on.
 const RECOVERED_OR_HUNG: &str =
-    r#"wait = { for = "apps-recovered", within = "70s", unmet = "continue" }"#;
+    r#"wait = { for = "apps-recovered", within = "120s", unmet = "continue" }"#;
 
 const REJECT_WRITES: &str = r#"fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS""#;
 

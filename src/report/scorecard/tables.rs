@@ -16,7 +16,7 @@ const UNKNOWN: &str = "unknown";
 pub(super) const LEGEND: [&str; 3] = [
     "Outages are measured on the wire. 0: no outage above 1 s. hang: a partition never recovered. \
      crash: the process failed. lost: records that were lost during this fault. n/a: the fault \
-     does not apply to the application. -: not measured, because the application was stalled or \
+     does not apply to the application. -: not measured, because the application was idle, stalled or \
      down, or the fault was not injected.",
     "Over several runs, outages and traffic are medians; failed, lost and duplicated records are \
      from the worst run.",
