@@ -467,26 +467,23 @@ pub(super) fn flow_option(settings: &Settings, from: &TopicName, to: Option<&Top
 }
 
 /// Some services drop stale or superseded inputs when they are behind. So an inferred flow counts
-/// as missing only what an error, an exit or a write with `acks=1` explains, and returns the
-/// number of the others.
+/// as missing only what an error, an exit or a write with `acks=1` explains, and returns the number
+/// of the others.
 fn keep_explained_losses(counts: &mut FlowCounts, findings: &mut Vec<FlowFinding>) -> u64 {
-    let missing = |event: Option<LossEventKind>| -> u64 {
-        let with_event = findings.iter().filter(|finding| {
-            finding.kind == FindingKind::Missing && finding.lost_at.map(|lost| lost.event) == event
+    let missing = |is_explained: bool| -> u64 {
+        let selected = findings.iter().filter(|finding| {
+            finding.kind == FindingKind::Missing && finding.lost_at.is_some() == is_explained
         });
-        with_event.map(|finding| finding.count).sum()
+        selected.map(|finding| finding.count).sum()
     };
-    let mut unexplained = missing(None);
-
-    // A service that often drops inputs can also have dropped the last ones before an exit.
-    let at_exits = missing(Some(LossEventKind::Exit));
-    let do_exits_explain = at_exits > unexplained;
-    if !do_exits_explain {
-        unexplained += at_exits;
+    let [explained, mut unexplained] = [true, false].map(missing);
+    // A service that often drops inputs can also have dropped those, when it read them again.
+    let do_events_explain = explained > unexplained;
+    if !do_events_explain {
+        unexplained += explained;
     }
-    findings.retain(|finding| match finding.lost_at {
-        Some(lost) => do_exits_explain || lost.event != LossEventKind::Exit,
-        None => finding.kind != FindingKind::Missing,
+    findings.retain(|finding| {
+        finding.kind != FindingKind::Missing || (do_events_explain && finding.lost_at.is_some())
     });
     if unexplained > 0 {
         counts.missing = counts

@@ -24,6 +24,9 @@ SERVERS = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 # How long it collects inputs before it handles them.
 BATCH_SECONDS = {"batching": 2, "database": 2, "timer": 10}.get(BEHAVIOUR, 0.1)
 
+# Without a timeout, a transactional call can block for good when a coordinator moves.
+CALL_SECONDS = 5
+
 stopping = threading.Event()
 record = open(f"{NAME}.txt", "a", buffering=1)
 
@@ -131,10 +134,10 @@ def send(producer, orders):
 def send_in_transaction(producer, consumer, orders):
     producer.begin_transaction()
     if send_once(producer, orders):
-        producer.abort_transaction()
+        producer.abort_transaction(CALL_SECONDS)
         return send_in_transaction(producer, consumer, orders)
-    producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata())
-    producer.commit_transaction()
+    producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata(), CALL_SECONDS)
+    producer.commit_transaction(CALL_SECONDS)
 
 
 def save(orders):
@@ -181,13 +184,13 @@ def relay_in_transactions():
             try:
                 if writer is None:
                     writer = producer()
-                    writer.init_transactions()
+                    writer.init_transactions(CALL_SECONDS)
                 while not stopping.is_set():
                     if orders := receive(consumer):
                         send_in_transaction(writer, consumer, orders)
             except KafkaException:
                 with contextlib.suppress(KafkaException):
-                    writer.abort_transaction(5)
+                    writer.abort_transaction(CALL_SECONDS)
                 writer = None
 
 

@@ -54,3 +54,21 @@ fn every_defect_fails_with_the_records_that_it_has_lost() {
     // Its record does not follow the inputs that were truncated in its retry topic.
     assert_eq!(app(&run, "retry-topic-acks-1")["verdict"], "FAIL");
 }
+
+#[test]
+fn no_behaviour_is_blamed_for_a_loss() {
+    // By their own records, none has lost an input.
+    let run = replayed("correct");
+    let accounts = run["accounts"].as_array().unwrap();
+    assert_eq!(accounts.len(), 14 + 3, "programs and producers");
+    for account in accounts {
+        assert_eq!(account["lost"]["at_least"], 0, "{account}");
+    }
+    let apps = run["apps"].as_array().unwrap().iter();
+    let others = apps.filter(|app| app["kind"] == "process" && app["verdict"] != "PASS");
+    // `transactions` made its calls without timeouts, and its record ends at the kill of a broker.
+    assert_eq!(
+        Value::from_iter(others.map(|app| json!([app["name"], app["verdict"]]))),
+        json!([["last-per-key", "UNKNOWN"], ["transactions", "HANG"]])
+    );
+}
