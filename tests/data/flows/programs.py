@@ -23,12 +23,10 @@ INPUT, RETRIES, DEAD_LETTERS = os.environ["INPUT"], f"{NAME}-retry", f"{NAME}-dl
 SERVERS = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 # How long it collects inputs before it handles them.
 BATCH_SECONDS = {"batching": 2, "database": 2, "timer": 10}.get(BEHAVIOUR, 0.1)
-
-# Without a timeout, a transactional call can block for good when a coordinator moves.
 CALL_SECONDS = 5
 
 stopping = threading.Event()
-record = open(f"{NAME}.txt", "a", buffering=1)
+record = os.open(f"{NAME}.txt", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
 
 class Order(NamedTuple):
@@ -38,7 +36,7 @@ class Order(NamedTuple):
 
 
 def note(*words):
-    record.write(" ".join(map(str, words)) + "\n")
+    os.write(record, (" ".join(map(str, words)) + "\n").encode())
 
 
 def producer():
@@ -176,6 +174,17 @@ def relay():
     consumer.close()
 
 
+@contextlib.contextmanager
+def restart_if_blocked():
+    """When a group coordinator moves during a transaction, librdkafka 2.16 can block for good, whatever the timeout."""
+    timer = threading.Timer(25, os.execv, [sys.executable, sys.orig_argv])
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
 def relay_in_transactions():
     """After an error, a new consumer begins at the committed offsets."""
     writer = None
@@ -187,7 +196,8 @@ def relay_in_transactions():
                     writer.init_transactions(CALL_SECONDS)
                 while not stopping.is_set():
                     if orders := receive(consumer):
-                        send_in_transaction(writer, consumer, orders)
+                        with restart_if_blocked():
+                            send_in_transaction(writer, consumer, orders)
             except KafkaException:
                 with contextlib.suppress(KafkaException):
                     writer.abort_transaction(CALL_SECONDS)

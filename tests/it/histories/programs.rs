@@ -66,7 +66,8 @@ fn no_behaviour_is_blamed_for_a_loss() {
     }
     let apps = run["apps"].as_array().unwrap().iter();
     let others = apps.filter(|app| app["kind"] == "process" && app["verdict"] != "PASS");
-    // `transactions` made its calls without timeouts, and its record ends at the kill of a broker.
+    // `transactions` blocked in librdkafka for good. Its own record ends there, and its log says
+    // that it has exceeded `max.poll.interval.ms`.
     assert_eq!(
         Value::from_iter(others.map(|app| json!([app["name"], app["verdict"]]))),
         json!([["last-per-key", "UNKNOWN"], ["transactions", "HANG"]])
