@@ -16,6 +16,12 @@
       <artifactId>kafka-streams</artifactId>
       <version>4.4.0</version>
     </dependency>
+    <!-- Kafka brings an older API, which cannot load slf4j-simple 2. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
