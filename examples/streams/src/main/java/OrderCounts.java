@@ -3,6 +3,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Repartitioned;
 
@@ -27,6 +28,8 @@ public final class OrderCounts {
         config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 10_000);
 
         KafkaStreams streams = new KafkaStreams(builder.build(), config);
+        // By default, an error such as the commit of an expired transaction ends the application.
+        streams.setUncaughtExceptionHandler(error -> StreamThreadExceptionResponse.REPLACE_THREAD);
         Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();
     }
