@@ -32,12 +32,11 @@ const BROKER_PROPERTIES: &str = r#""transaction.state.log.num.partitions" = 3
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
 opts = "-XX:TieredStopAtLevel=1"
 "group.initial.rebalance.delay.ms" = 0
-"#;
-
-/// Topics that brokers create must survive the suite's faults.
-const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
+# The topics that an application creates, such as changelogs, must survive the faults too.
 "default.replication.factor" = 3
 "#;
+
+const AUTO_CREATION: &str = "\"auto.create.topics.enable\" = true\n";
 
 /// One broker then coordinates all groups, and `isolation` can choose another.
 const SUITE_OFFSETS_PARTITIONS: u32 = 1;
@@ -736,6 +735,15 @@ mod tests {
         for partition in 0..6 {
             assert_ne!(leader("orders", partition), leader("invoices", partition));
         }
+    }
+
+    #[test]
+    fn a_topic_that_an_application_creates_has_three_replicas() {
+        let written: toml::Table = flow_plan(&[]).unwrap().source.text.parse().unwrap();
+        assert_eq!(
+            written["cluster"]["config"]["default.replication.factor"].as_integer(),
+            Some(3)
+        );
     }
 
     #[test]
