@@ -14,7 +14,7 @@ use crate::analyze::labels::Labelled;
 use crate::analyze::problems::{Kind, Problem};
 use crate::analyze::summary::saturation;
 use crate::analyze::verdict::{
-    APP_CRASHED, CLIENT_BUG, Class, NAMESPACE_DENIED, RECORDS_LOST, app_setup_case,
+    APP_CRASHED, APP_EXITED, CLIENT_BUG, Class, NAMESPACE_DENIED, RECORDS_LOST, app_setup_case,
 };
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
@@ -547,6 +547,16 @@ impl RunFile {
             .iter()
             .filter_map(|position| self.reasons.reason_codes.get(*position));
         codes.any(|code| Class::of(code).blames_client())
+    }
+
+    /// Whether it is about an exit with code 0 that left work undone.
+    pub(super) fn is_early_exit(&self, problem: &Problem) -> bool {
+        let codes = &self.reasons.reason_codes;
+        problem.reasons.iter().any(|position| {
+            codes
+                .get(*position)
+                .is_some_and(|code| code == APP_EXITED.name)
+        })
     }
 
     /// The application's incidents during a fault, or before the first fault.

@@ -86,6 +86,7 @@ fn is_of_apps(problem: &Problem, file: &RunFile) -> bool {
     let mut apps = file.apps.iter().filter(|app| problem.concerns(&app.name));
     match problem.kind {
         Kind::EndedEarly | Kind::Unknown => false,
+        Kind::Crash if file.is_early_exit(problem) => true,
         // An instance that the suite has added is not the application's own.
         Kind::Crash => {
             apps.any(|app| !file.crashes(app).0.is_empty() || file.crashes(app).1.is_empty())

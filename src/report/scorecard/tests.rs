@@ -173,6 +173,24 @@ fn the_gate_accepts_the_problems_of_the_baseline_and_no_others() {
 }
 
 #[test]
+fn the_crash_of_an_added_instance_does_not_hide_an_early_exit() {
+    let exits = json!([{"at_ms": 5, "instance": 1, "code": 1, "is_crash": true}]);
+    let mut run = with_app(run(), "exits", exits);
+    run["groups"] = json!([{"name": "app", "producers": 1}]);
+    run["reason_codes"] = json!(["app_crashed", "app_exited"]);
+    run["reasons"] = json!(["crashed", "left records unread"]);
+    run["problems"] = Value::from_iter([0, 1].map(|position| {
+        json!({
+            "kind": "crash", "clients": ["app"], "effect": run["reasons"][position],
+            "observations": [], "fixes": [], "reasons": [position]
+        })
+    }));
+    let problems = score(&[run]).problems;
+    let effects = problems.iter().map(|listed| listed.problem.effect.as_str());
+    assert_eq!(Vec::from_iter(effects), ["left records unread"]);
+}
+
+#[test]
 fn a_loss_that_is_known_only_in_part_stays_a_lower_bound() {
     for (is_exact, lost, verdict) in [
         (true, "5", Verdict::Pass),
