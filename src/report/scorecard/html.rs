@@ -39,6 +39,9 @@ impl Scorecard {
         @if let Some(worst) = self.worst() {
             p class="worst" { @if self.verdict == Verdict::Pass { "but " } (with_code(&worst)) }
         }
+        @if let Some(remark) = self.unchecked_losses() {
+            p class="qualifier" { (with_code(&remark)) }
+        }
         (warning_count(self.all_warnings().len()))
         p class="facts" { (self.subtitle()) } };
         let problems = Vec::from_iter(self.blocks());

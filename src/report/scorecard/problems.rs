@@ -215,16 +215,21 @@ impl Scorecard {
         }
     }
 
+    /// What a PASS does not cover.
+    pub(super) fn unchecked_losses(&self) -> Option<String> {
+        let unchecked = self
+            .apps
+            .iter()
+            .filter_map(|app| Some((app.name.as_str(), app.to_check.as_deref()?)));
+        without_flow(unchecked).filter(|_| self.verdict == Verdict::Pass)
+    }
+
     /// Such as ``FAIL: `app` lost 118 of 1,842 records``, without the verdict.
     pub(super) fn after_verdict(&self) -> String {
         let worst = self
             .worst()
             .map(|worst| format!("{} {worst}", connective(self.verdict)));
-        let unchecked = self
-            .apps
-            .iter()
-            .filter_map(|app| Some((app.name.as_str(), app.to_check.as_deref()?)));
-        match without_flow(unchecked).filter(|_| self.verdict == Verdict::Pass) {
+        match self.unchecked_losses() {
             Some(remark) => format!("{}; {remark}", worst.unwrap_or_default()),
             None => worst.unwrap_or_default(),
         }

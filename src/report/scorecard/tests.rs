@@ -191,6 +191,28 @@ fn the_crash_of_an_added_instance_does_not_hide_an_early_exit() {
 }
 
 #[test]
+fn every_format_names_the_option_that_checks_losses() {
+    let unknown = json!({"at_least": 0, "is_exact": false});
+    let mut run = run();
+    run["accounts"] = json!([{
+        "client": "app", "records": null, "lost": unknown, "duplicated": unknown, "failed": unknown,
+        "to_check": "--flow orders:invoices"
+    }]);
+    let scorecard = score(&[run]);
+    for text in [
+        scorecard.text(false),
+        scorecard.markdown(),
+        scorecard.html(),
+        scorecard.junit(),
+    ] {
+        assert!(
+            text.contains("not checked: add --flow orders:invoices"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_loss_that_is_known_only_in_part_stays_a_lower_bound() {
     for (is_exact, lost, verdict) in [
         (true, "5", Verdict::Pass),
