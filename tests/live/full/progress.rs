@@ -133,8 +133,9 @@ async fn healthy_consumers_pass_when_they_are_restarted_killed_and_scaled() {
         "--allow-exec",
         "--json",
     ]);
-    let (status, stdout) =
-        Running::of(suite.args(["--faults", "app", "--out"]).arg(folder.path())).end();
+    let (status, stdout) = Running::of(suite.args(["--faults", "app", "--out"]).arg(folder.path()))
+        .within(std::time::Duration::from_secs(1_200))
+        .end();
     let scorecard: Value = serde_json::from_str(&stdout).unwrap();
     // These faults skip a job, so nothing is known about it.
     let others = scorecard["apps"]
@@ -155,6 +156,12 @@ async fn healthy_consumers_pass_when_they_are_restarted_killed_and_scaled() {
         .map(|fault| fault["name"].as_str().unwrap());
     assert_eq!(
         Vec::from_iter(faults),
-        ["app-restart", "app-kill", "error-kill", "app-scale"]
+        [
+            "app-restart",
+            "app-kill",
+            "error-kill",
+            "reject",
+            "app-scale"
+        ]
     );
 }
