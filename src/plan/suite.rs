@@ -32,9 +32,10 @@ const BROKER_PROPERTIES: &str = r#""transaction.state.log.num.partitions" = 3
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
 opts = "-XX:TieredStopAtLevel=1"
 "group.initial.rebalance.delay.ms" = 0
-# The topics that an application creates, such as changelogs, must survive the faults too.
-"default.replication.factor" = 3
 "#;
+
+/// The topics that an application creates, such as changelogs, must survive the faults too.
+const REPLICATION: &str = "\"default.replication.factor\" = 3\n";
 
 const AUTO_CREATION: &str = "\"auto.create.topics.enable\" = true\n";
 
@@ -441,6 +442,10 @@ fn cluster_keys(options: Options<'_>) -> String {
         if options.trial.is_none() {
             keys += CREATED_PARTITIONS;
         }
+    }
+    // A stored hunt resumes only if its trials have the same plan.
+    if options.trial.is_none() || options.creates_topics {
+        keys += REPLICATION;
     }
     keys
 }
