@@ -19,7 +19,7 @@ use crate::hunt::{Search, Settings, Summary, Trial};
 use crate::model::secret::mask_plan;
 use crate::model::units::{self, show_duration};
 use crate::plan::command::TRIAL_PATH;
-use crate::plan::suite::{Options, TrialPlan, build};
+use crate::plan::suite::{Options, TrialPlan, build, lines_from_options};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
 use crate::run::{DryRun, Existing, Hunt, Permissions, Series, results_folder};
@@ -275,13 +275,10 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
     // The client settings of that file do not change a trial, and only since 3.0.0 does a plan say so.
     let is_compared = |line: &&str| !line.starts_with("command-config = ");
-    if let Some((stored, given)) = relative(&mask_plan(&state.plan))
-        .lines()
-        .filter(is_compared)
-        .chain([""])
-        .zip(relative(plan).lines().filter(is_compared).chain([""]))
-        .find(|(stored, given)| stored != given)
-    {
+    let (stored_plan, given_plan) = (relative(&mask_plan(&state.plan)), relative(plan));
+    let [stored, given] = [&stored_plan, &given_plan]
+        .map(|plan| lines_from_options(plan).filter(is_compared).chain([""]));
+    if let Some((stored, given)) = stored.zip(given).find(|(stored, given)| stored != given) {
         return Err(unusable(format!(
             "that hunt had `{stored}` where this one has `{given}`; repeat its options and its \
              command"

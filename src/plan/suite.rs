@@ -32,10 +32,9 @@ const BROKER_PROPERTIES: &str = r#""transaction.state.log.num.partitions" = 3
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
 opts = "-XX:TieredStopAtLevel=1"
 "group.initial.rebalance.delay.ms" = 0
+# The topics that an application creates, such as changelogs, must survive the faults too.
+"default.replication.factor" = 3
 "#;
-
-/// The topics that an application creates, such as changelogs, must survive the faults too.
-const REPLICATION: &str = "\"default.replication.factor\" = 3\n";
 
 const AUTO_CREATION: &str = "\"auto.create.topics.enable\" = true\n";
 
@@ -443,11 +442,13 @@ fn cluster_keys(options: Options<'_>) -> String {
             keys += CREATED_PARTITIONS;
         }
     }
-    // A stored hunt resumes only if its trials have the same plan.
-    if options.trial.is_none() || options.creates_topics {
-        keys += REPLICATION;
-    }
     keys
+}
+
+/// The lines of a generated plan that depend on the options. A release can change the others.
+pub(crate) fn lines_from_options(plan: &str) -> impl Iterator<Item = &str> {
+    plan.lines()
+        .filter(|line| !BROKER_PROPERTIES.lines().any(|fixed| fixed == *line))
 }
 
 fn suite_phases(words: &[String]) -> String {

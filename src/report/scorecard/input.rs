@@ -542,21 +542,21 @@ impl RunFile {
 
     /// Whether one of its reasons is a failure of a client, and not one of the experiment.
     pub(super) fn blames_client(&self, problem: &Problem) -> bool {
-        let mut codes = problem
-            .reasons
-            .iter()
-            .filter_map(|position| self.reasons.reason_codes.get(*position));
-        codes.any(|code| Class::of(code).blames_client())
+        self.reason_codes(problem)
+            .any(|code| Class::of(code).blames_client())
     }
 
     /// Whether it is about an exit with code 0 that left work undone.
     pub(super) fn is_early_exit(&self, problem: &Problem) -> bool {
-        let codes = &self.reasons.reason_codes;
-        problem.reasons.iter().any(|position| {
-            codes
-                .get(*position)
-                .is_some_and(|code| code == APP_EXITED.name)
-        })
+        self.reason_codes(problem)
+            .any(|code| code == APP_EXITED.name)
+    }
+
+    fn reason_codes<'a>(&'a self, problem: &'a Problem) -> impl Iterator<Item = &'a String> {
+        problem
+            .reasons
+            .iter()
+            .filter_map(|position| self.reasons.reason_codes.get(*position))
     }
 
     /// The application's incidents during a fault, or before the first fault.

@@ -340,4 +340,12 @@ fn assert_hunt_resumes(archive: &str, plans: &[&str]) {
         "{}",
         text(&output)
     );
+
+    let changed = resume.replace("--resume", "--auto-create-topics --resume");
+    let output = chaos_in(folder.path(), &Vec::from_iter(changed.split(' ')));
+    assert!(
+        output.status.code() == Some(2) && text(&output).contains("auto.create.topics.enable"),
+        "{}",
+        text(&output)
+    );
 }
