@@ -113,30 +113,47 @@ fn downtimes(app: &App, written: &BTreeMap<i64, u64>) -> Vec<Range<i64>> {
     downtimes
 }
 
-/// The baseline's rate times the time since the fault, less the records written since. 0 if that
-/// is within the error of its rate, and `None` if the writer was not steady.
+/// The records in each of several seconds.
+struct Seconds(Vec<u64>);
+
+impl Seconds {
+    fn mean(&self) -> f64 {
+        self.0.iter().sum::<u64>() as f64 / self.0.len() as f64
+    }
+
+    /// The largest difference between two seconds, if the rate was steady.
+    fn jitter(&self) -> Option<f64> {
+        let fewest = *self.0.iter().min()?;
+        let most = *self.0.iter().max()?;
+        let jitter = (most - fewest).max(1) as f64;
+        // A record near the end of a second can count in the next one, which makes a difference of two.
+        let is_steady = self.0.len() >= BASELINE_SECONDS_MIN
+            && fewest > 0
+            && jitter <= (self.mean() / 4.0).max(2.0);
+        is_steady.then_some(jitter)
+    }
+}
+
+/// The steady rate times the time since the fault, less the records written since. 0 if that is
+/// within the error of the rate, and `None` if the writer was not steady.
 fn estimate(
     written: &BTreeMap<i64, u64>,
     fault_second: i64,
     downtimes: &[Range<i64>],
 ) -> Option<Shortfall> {
-    let is_due = |second: &i64| !downtimes.iter().any(|downtime| downtime.contains(second));
-    let baseline = Vec::from_iter(
-        (0..fault_second)
-            .filter(is_due)
-            .map(|second| written.get(&second).copied().unwrap_or(0)),
-    );
-    let fewest = *baseline.iter().min()?;
-    let most = *baseline.iter().max()?;
-    let per_second = baseline.iter().sum::<u64>() as f64 / baseline.len() as f64;
-    let jitter = (most - fewest).max(1) as f64;
-    // A record near the end of a second can count in the next one, which makes a difference of two.
-    if baseline.len() < BASELINE_SECONDS_MIN || fewest == 0 || jitter > (per_second / 4.0).max(2.0)
-    {
-        return None;
-    }
     // The writer ended at some moment of its last second, so that second is left out.
     let (&last_second, &last_records) = written.last_key_value()?;
+    let is_due = |second: &i64| !downtimes.iter().any(|downtime| downtime.contains(second));
+    let records_in = |second: i64| written.get(&second).copied().unwrap_or(0);
+    let before = Seconds((0..fault_second).filter(is_due).map(records_in).collect());
+    let latest_first = (fault_second..last_second).rev().filter(is_due);
+    let at_end = Seconds(latest_first.take(before.0.len()).map(records_in).collect());
+    // A slow broker moves acknowledgements between the seconds of a steady writer. The end of the run
+    // then shows its rate, unless it is catching up there.
+    let (per_second, jitter, measured_seconds) = [&before, &at_end]
+        .into_iter()
+        .filter(|seconds| (seconds.mean() - before.mean()).abs() <= before.mean() / 4.0)
+        .find_map(|seconds| Some((seconds.mean(), seconds.jitter()?, seconds.0.len())))?;
     let due_seconds = (fault_second..last_second).filter(is_due).count() as f64;
     let written_since: u64 = written
         .range(fault_second..)
@@ -145,7 +162,7 @@ fn estimate(
     // What it wrote in that second beyond its rate made up for earlier ones.
     let missing =
         per_second * due_seconds - written_since as f64 + per_second.min(last_records as f64);
-    let error = per_second + jitter * (1.0 + due_seconds / baseline.len() as f64);
+    let error = per_second + jitter * (1.0 + due_seconds / measured_seconds as f64);
     Some(Shortfall {
         records: if missing > error {
             missing.round() as u64
@@ -196,8 +213,19 @@ mod tests {
     }
 
     #[test]
+    fn late_acknowledgements_before_the_fault_do_not_hide_a_shortfall() {
+        let late = [(0, 25), (1, 36), (2, 5), (3, 35)];
+        assert_eq!(shortfall(silent(8..17).chain(late), &[]), Some(180));
+        assert_eq!(shortfall(silent(8..17).chain(late).chain([(17, 200)]), &[]), Some(0));
+        // It writes 40 records/s until it has caught up, which is not its rate.
+        let catching_up = (30..39).map(|second| (second, 40));
+        assert_eq!(shortfall(silent(8..17).chain(late).chain(catching_up), &[]), None);
+    }
+
+    #[test]
     fn an_irregular_writer_has_no_rate() {
-        assert_eq!(shortfall(silent(8..17).chain([(2, 5), (3, 35)]), &[]), None);
+        let irregular = [(2, 5), (3, 35), (35, 5), (36, 35)];
+        assert_eq!(shortfall(silent(8..17).chain(irregular), &[]), None);
         assert_eq!(
             shortfall(silent(8..17).chain([(2, 19), (3, 21)]), &[]),
             Some(180)
