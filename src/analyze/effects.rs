@@ -2,6 +2,7 @@
 
 mod attribution;
 
+use kafka_protocol::messages::ApiKey;
 use serde::Serialize;
 
 use self::attribution::{attribute, is_unrelated_to_steps};
@@ -11,7 +12,6 @@ use super::incident::model::Incident;
 use super::settings::Settings;
 use crate::digits::{counted, grouped, seconds};
 use crate::ids::{TopicName, TopicPartition};
-use crate::kafka::wire::error::ErrorCode;
 use crate::plan::command::{Origin, origin};
 use crate::record::course::RunEvent;
 use crate::record::effects::{
@@ -22,9 +22,6 @@ use crate::record::event::Event;
 
 /// The exit code of a process that SIGTERM has ended.
 const TERMINATED: i64 = 143;
-
-/// Above every error code that Kafka has.
-const ERROR_CODE_MAX: i16 = 255;
 
 const FILTER_HINT: &str = "had no output, even without a fault; if the application is a filter, \
                            state its condition, as in --when '/amount > 100' or `when`";
@@ -180,14 +177,8 @@ fn halt(app: &App) -> Option<&'static str> {
 
 /// Whether something other than a filter can explain missing outputs.
 fn may_have_lost_outputs(app: &App) -> bool {
-    let mut permanent = (-1..=ERROR_CODE_MAX)
-        .map(ErrorCode)
-        .filter(|code| !code.is_retriable());
-    let was_rejected = permanent.any(|code| {
-        app.counts
-            .errors
-            .contains_key(&format!("Produce {}", code.name()))
-    });
+    let mut errors = app.counts.errors.keys();
+    let was_rejected = errors.any(|error| error.is_from(ApiKey::Produce) && !error.is_retriable());
     was_rejected
         || !app.skips.is_empty()
         || [app.failed, app.audit.lost, app.audit.skipped]
@@ -674,7 +665,9 @@ mod tests {
     fn a_filter_is_not_suggested_for_an_application_that_hangs_or_whose_writes_were_rejected() {
         let with_error = |error: &str| {
             let mut app = App::default();
-            app.counts.errors.insert(format!("Produce {error}"), 1);
+            app.counts
+                .errors
+                .insert(format!("Produce {error}").try_into().unwrap(), 1);
             app
         };
         let apps = [

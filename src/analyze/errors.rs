@@ -5,6 +5,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use kafka_protocol::messages::ApiKey;
+
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::error_name;
@@ -12,9 +14,9 @@ use crate::analyze::evidence::broker_code;
 use crate::clock::SECOND_US;
 use crate::digits::{counted, joined, seconds};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::names::{api_key, error_named};
 use crate::masking::Masked;
 use crate::ordering::{CollectTree, Order};
+use crate::record::apps::ApiError;
 use crate::record::error_sums::{ErrorKey, ErrorSum};
 use crate::record::evidence::one_line;
 
@@ -223,29 +225,29 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     let commits_ms = commits
         .map(|failures| failures.start_ms..failures.start_ms + failures.duration_ms)
         .unwrap_or_default();
-    let is_of_failure = |(api, error): (&str, &str), second: i64| match api {
-        "Produce" if has_record_errors => false,
-        "Produce" if app.failed > Some(0) => true,
-        "OffsetCommit" | "TxnOffsetCommit" if commits_ms.contains(&(second * 1_000)) => true,
-        _ => {
-            stalled_second.is_some_and(|from| second >= from)
-                && !error_named(error).is_some_and(|code| code.is_routine(api_key(api)))
+    let is_of_failure = |error: &ApiError, second: i64| {
+        let is_write = error.is_from(ApiKey::Produce);
+        if is_write && has_record_errors {
+            return false;
         }
+        let is_commit =
+            error.is_from(ApiKey::OffsetCommit) || error.is_from(ApiKey::TxnOffsetCommit);
+        let is_in_stall = stalled_second.is_some_and(|from| second >= from);
+        (is_write && app.failed > Some(0))
+            || (is_commit && commits_ms.contains(&(second * 1_000)))
+            || (is_in_stall && !error.is_routine())
     };
-    let mut sums: BTreeMap<(&str, &str), (u64, i64)> = BTreeMap::new();
+    let mut sums: BTreeMap<&ApiError, (u64, i64)> = BTreeMap::new();
     for second in &app.seconds {
-        let errors = second
-            .counts
-            .errors
-            .iter()
-            .filter_map(|(key, count)| Some((key.split_once(' ')?, count)));
-        for (key, count) in errors.filter(|(key, _)| is_of_failure(*key, second.second)) {
+        let errors = second.counts.errors.iter();
+        for (key, count) in errors.filter(|(key, _)| is_of_failure(key, second.second)) {
             let (sum, first) = sums.entry(key).or_insert((0, second.second));
             *sum += count;
             *first = second.second.min(*first);
         }
     }
-    let error = |((api, error), (count, second)): ((&str, &str), (u64, i64))| {
+    let error = |(key, (count, second)): (&ApiError, (u64, i64))| {
+        let (api, error) = (&key.api_name, &key.error_name);
         let what = format!(
             "{} of `{}` failed with {error}",
             counted(count as usize, &format!("{api} request")),
@@ -257,7 +259,7 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
             count,
             is_retry: false,
             counted: Counted::Errors,
-            name: error.to_owned(),
+            name: error.clone(),
             what,
             message: Masked::default(),
         }

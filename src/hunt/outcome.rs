@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{Profile, outwaits_trial};
@@ -528,10 +530,10 @@ fn symptoms(app: &App, codes: &[ReasonCode], reasons: &[(Class, String)]) -> Vec
             found
         });
     }
-    if app
-        .counts
-        .errors
-        .contains_key("ConsumerGroupHeartbeat UNRELEASED_INSTANCE_ID")
+    if app.counts.responses_with(
+        ApiKey::ConsumerGroupHeartbeat,
+        ResponseError::UnreleasedInstanceId,
+    ) > 0
     {
         for one in all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang) {
             one.nature = Nature::InstanceIdRefused;

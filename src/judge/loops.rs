@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
+
 use super::timing::FAILOVER_TIME;
 use crate::clock::SECOND_US;
 use crate::ordering::{Order, Tree};
@@ -110,10 +113,10 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
                 let awaits_transaction = |one: &AppSecond| {
                     api == "OffsetFetch"
                         && per_second < LOOP_PER_SECOND
-                        && one
-                            .counts
-                            .errors
-                            .contains_key("OffsetFetch UNSTABLE_OFFSET_COMMIT")
+                        && one.counts.responses_with(
+                            ApiKey::OffsetFetch,
+                            ResponseError::UnstableOffsetCommit,
+                        ) > 0
                 };
                 let is_looping = |one: &&AppSecond| {
                     let must_wait = awaits_failover(one) || awaits_transaction(one);
@@ -162,9 +165,10 @@ mod tests {
                 one.counts
                     .requests
                     .insert("OffsetFetch".to_owned(), per_second);
-                one.counts
-                    .errors
-                    .insert(format!("OffsetFetch {error}"), per_second);
+                one.counts.errors.insert(
+                    format!("OffsetFetch {error}").try_into().unwrap(),
+                    per_second,
+                );
                 seconds.push(one);
             }
             assert_eq!(!loops(&seconds).is_empty(), is_loop, "{per_second} {error}");

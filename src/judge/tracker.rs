@@ -37,7 +37,7 @@ use crate::kafka::proxy::{
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::ordering::CollectTree;
-use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
+use crate::record::apps::{ApiError, AppEvent, Capped, ConnectionProblem};
 use crate::record::event::{Event, UNKNOWN_REASON};
 
 #[derive(Debug, Default)]
@@ -397,11 +397,7 @@ impl Tracker {
         for code in &errors {
             *counts
                 .errors
-                .entry(format!(
-                    "{} {}",
-                    api_name(call.api),
-                    ErrorCode(*code).name()
-                ))
+                .entry(ApiError::new(call.api, ErrorCode(*code)))
                 .or_default() += 1;
         }
         counts.served +=

@@ -3,6 +3,7 @@
 //! An application also writes the events of a producer group, under its own name. Its reads are a
 //! second group, named by [`reader_of`].
 
+mod api_error;
 mod counts;
 mod progress;
 
@@ -10,6 +11,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::api_error::ApiError;
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 pub(crate) use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;

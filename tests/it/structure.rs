@@ -47,7 +47,7 @@ const ALLOWED: [(&str, &[&str]); 38] = [
     ("confinement", &[]),
     ("kafka", &[]),
     ("model", &[]),
-    ("record", &["kafka::wire::error"]),
+    ("record", &["kafka::wire::error", "kafka::wire::names"]),
     ("grammar", &["model"]),
     ("properties", &["grammar", "model"]),
     (

@@ -216,10 +216,16 @@ mod tests {
     fn late_acknowledgements_before_the_fault_do_not_hide_a_shortfall() {
         let late = [(0, 25), (1, 36), (2, 5), (3, 35)];
         assert_eq!(shortfall(silent(8..17).chain(late), &[]), Some(180));
-        assert_eq!(shortfall(silent(8..17).chain(late).chain([(17, 200)]), &[]), Some(0));
+        assert_eq!(
+            shortfall(silent(8..17).chain(late).chain([(17, 200)]), &[]),
+            Some(0)
+        );
         // It writes 40 records/s until it has caught up, which is not its rate.
         let catching_up = (30..39).map(|second| (second, 40));
-        assert_eq!(shortfall(silent(8..17).chain(late).chain(catching_up), &[]), None);
+        assert_eq!(
+            shortfall(silent(8..17).chain(late).chain(catching_up), &[]),
+            None
+        );
     }
 
     #[test]

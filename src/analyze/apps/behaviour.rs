@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use kafka_protocol::error::ResponseError;
+
 use super::failure;
 use super::model::{App, AppHang};
 use crate::analyze::groups::model::ConsumerGroup;
@@ -17,7 +19,7 @@ use crate::judge::checkers::Misrouted;
 use crate::judge::loops::{RequestLoop, by_instance, during, loops};
 use crate::judge::segment::{Reason, Why, reason};
 use crate::judge::timing::{FAILOVER_TIME, REQUEST_TIMEOUT};
-use crate::kafka::wire::names::{api_key, error_named};
+use crate::kafka::wire::names::api_key;
 use crate::masking::Masked;
 use crate::ordering::CollectTree;
 use crate::record::apps::{AppSecond, ConnectionProblem, Response, Stall};
@@ -76,16 +78,10 @@ impl StallEvidence {
 
 /// Periods with an error that identifies the cause. Sequence errors briefly follow any other error,
 /// so they count only if they persist.
-fn repeated_errors(app: &App, wanted: &[&str], cause: Cause) -> Periods {
+fn repeated_errors(app: &App, wanted: &[ResponseError], cause: Cause) -> Periods {
     let mut periods = Vec::new();
-    for key in app.counts.errors.keys() {
-        let Some((api, error)) = key
-            .split_once(' ')
-            .filter(|(_, error)| wanted.contains(error))
-        else {
-            continue;
-        };
-        let Some((api, code)) = api_key(api).zip(error_named(error)) else {
+    for key in app.counts.errors.keys().filter(|key| key.is_any(wanted)) {
+        let Some((api, code)) = key.api.zip(key.code) else {
             continue;
         };
         let failing: Vec<&AppSecond> = app
@@ -129,10 +125,10 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
 }
 
 pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
-    const COORDINATOR_ERRORS: [&str; 3] = [
-        "COORDINATOR_NOT_AVAILABLE",
-        "NOT_COORDINATOR",
-        "COORDINATOR_LOAD_IN_PROGRESS",
+    const COORDINATOR_ERRORS: [ResponseError; 3] = [
+        ResponseError::CoordinatorNotAvailable,
+        ResponseError::NotCoordinator,
+        ResponseError::CoordinatorLoadInProgress,
     ];
     let mut behaviour = AppBehaviour {
         topics: &app.topics | &app.inputs,
@@ -252,7 +248,7 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         .extend(silences.map(|during| (during, IDLE)));
     behaviour.writes.extend(repeated_errors(
         app,
-        &["OUT_OF_ORDER_SEQUENCE_NUMBER"],
+        &[ResponseError::OutOfOrderSequenceNumber],
         Cause::SequenceStuck,
     ));
     for (during, node) in &waits.lost_coordinators {

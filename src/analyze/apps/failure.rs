@@ -6,8 +6,7 @@ use std::time::Duration;
 use super::model::App;
 use crate::digits::seconds;
 use crate::judge::loops::by_instance;
-use crate::kafka::wire::names::{api_key, error_named};
-use crate::record::apps::{AppSecond, Failure, LastFailure};
+use crate::record::apps::{ApiError, AppSecond, Failure, LastFailure};
 use crate::record::evidence::Stage;
 
 /// A shorter silence can be the backoff before the next attempt.
@@ -58,7 +57,7 @@ pub(super) fn gave_up(last: &LastFailure, now_us: i64) -> Option<String> {
 impl App {
     /// Each instance that never read or wrote a record while others did, with its most frequent
     /// error. One without errors is only idle.
-    pub(crate) fn never_served(&self) -> Vec<(u32, &str)> {
+    pub(crate) fn never_served(&self) -> Vec<(u32, &ApiError)> {
         let instances = by_instance(&self.seconds);
         let is_unserved = |seconds: &[&AppSecond]| {
             seconds
@@ -70,19 +69,12 @@ impl App {
         let unserved = instances
             .into_iter()
             .filter(|(_, seconds)| has_served && is_unserved(seconds));
-        let is_routine = |(api, name)| {
-            error_named(name)
-                .is_some_and(|code| code.is_routine(api_key(api)) || code.is_retriable())
-        };
         unserved
             .filter_map(|(instance, seconds)| {
                 let errors = seconds.into_iter().flat_map(|second| &second.counts.errors);
                 let errors =
-                    errors.filter(|(error, _)| !error.split_once(' ').is_some_and(is_routine));
-                Some((
-                    instance,
-                    errors.max_by_key(|(_, count)| **count)?.0.as_str(),
-                ))
+                    errors.filter(|(error, _)| !error.is_routine() && !error.is_retriable());
+                Some((instance, errors.max_by_key(|(_, count)| **count)?.0))
             })
             .collect()
     }

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
 use serde::Serialize;
 
 use super::exposure::Exposure;
@@ -437,8 +439,8 @@ impl App {
         let requesting = self.seconds.iter().filter(|second| {
             second
                 .counts
-                .errors
-                .contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION")
+                .responses_with(ApiKey::Metadata, ResponseError::UnknownTopicOrPartition)
+                > 0
         });
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
         self.missing_topics().next().is_some()

@@ -1,5 +1,8 @@
 //! Warnings that limit the conclusions about applications.
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
+
 use super::model::App;
 use crate::analyze::Analysis;
 use crate::clock::SECOND_US;
@@ -7,7 +10,6 @@ use crate::digits::{counted, grouped, seconds};
 use crate::ids::GroupProtocol;
 use crate::judge::checkers;
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::names::error_named;
 
 /// An application creates a producer for each request if it has got this many producer IDs, and
 /// sent at most so many Produce requests for each.
@@ -83,15 +85,15 @@ impl Analysis {
             }));
             warnings.extend(rejections(app));
             warnings.extend(short_lived_producers(app));
+            let failed = counts.responses_with(
+                ApiKey::SaslAuthenticate,
+                ResponseError::SaslAuthenticationFailed,
+            );
             // The explanation of a stall has them already.
-            if let Some(failed) = counts
-                .errors
-                .get("SaslAuthenticate SASL_AUTHENTICATION_FAILED")
-                && self.apps.waits[name].stalls.is_empty()
-            {
+            if failed > 0 && self.apps.waits[name].stalls.is_empty() {
                 warnings.push(format!(
                     "{} of `{name}` failed with SASL_AUTHENTICATION_FAILED",
-                    counted(*failed as usize, "login")
+                    counted(failed as usize, "login")
                 ));
             }
             let protocol = app
@@ -170,9 +172,11 @@ fn rejections(app @ App { name, counts, .. }: &App) -> Option<String> {
     if app.is_verifiable() {
         return None;
     }
-    let errors = counts.errors.iter().filter_map(|(key, requests)| {
-        Some((error_named(key.strip_prefix("Produce ")?)?, *requests))
-    });
+    let errors = counts
+        .errors
+        .iter()
+        .filter(|(error, _)| error.is_from(ApiKey::Produce))
+        .filter_map(|(error, requests)| Some((error.code?, *requests)));
     let is_counted = |code: ErrorCode| {
         app.rejected_records
             .iter()
@@ -197,7 +201,7 @@ fn short_lived_producers(app @ App { name, counts, .. }: &App) -> Option<String>
     let failed: u64 = counts
         .errors
         .iter()
-        .filter(|(key, _)| key.starts_with("InitProducerId "))
+        .filter(|(error, _)| error.is_from(ApiKey::InitProducerId))
         .map(|(_, count)| count)
         .sum();
     let ids = requests("InitProducerId").saturating_sub(failed);

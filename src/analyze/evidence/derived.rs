@@ -9,7 +9,7 @@ use crate::analyze::explanation::model::{Change, ChangeKind};
 use crate::clock::SECOND_US;
 use crate::ids::{AccessEvent, BrokerId};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::names::{api_key, error_named};
+use crate::kafka::wire::names::api_key;
 use crate::properties::server_config;
 use crate::record::apps::{AppEvent, AppSecond, ConnectionProblem, app_of_reader};
 use crate::record::broker_second::Usage;
@@ -309,14 +309,11 @@ impl Signals {
             let what = What::Responses(self.api_key(api));
             self.add(Some(app), key(what, None), sample(count), "");
         }
-        for (name, count) in &counts.errors {
-            let Some((api, code)) = name
-                .split_once(' ')
-                .and_then(|(api, error)| Some((api, error_named(error)?)))
-            else {
+        for (error, count) in &counts.errors {
+            let Some(code) = error.code else {
                 continue;
             };
-            let api = self.api_key(api);
+            let api = error.api;
             // Batch errors report the same errors together with their broker, so these would be
             // counted twice.
             let is_of_batches =

@@ -1,9 +1,11 @@
 //! A member commits between the times that it loses its place in the group, unless a fault explains
 //! them.
 
+use kafka_protocol::error::ResponseError::{FencedMemberEpoch, UnknownMemberId};
+
 use super::Instance;
 use crate::clock::SECOND_US;
-use crate::record::apps::AppSecond;
+use crate::record::apps::{ApiError, AppSecond};
 
 /// Fewer evictions can each have a cause of their own.
 const EVICTIONS_MIN: usize = 3;
@@ -12,9 +14,7 @@ const SAME_EVICTION_SECONDS: i64 = 2;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let is_evicted = |one: &AppSecond| {
-        let is_rejected = |key: &String| {
-            key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH")
-        };
+        let is_rejected = |error: &ApiError| error.is_any(&[UnknownMemberId, FencedMemberEpoch]);
         one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
     };
     let is_explained = |one: &&AppSecond| {

@@ -274,7 +274,13 @@ fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
 fn rejected_heartbeats_without_a_rejoin_are_one_eviction() {
     for (rejoins, expected) in [(true, &[BugKind::EvictionLoop][..]), (false, &[])] {
         let change = |one: &mut AppSecond| match one.second % 5 {
-            0 => one.counts.errors = [("Heartbeat UNKNOWN_MEMBER_ID".to_owned(), 1)].into(),
+            0 => {
+                one.counts.errors = [(
+                    "Heartbeat UNKNOWN_MEMBER_ID".to_owned().try_into().unwrap(),
+                    1,
+                )]
+                .into()
+            }
             1 if rejoins => one.counts.requests = [("JoinGroup".to_owned(), 1)].into(),
             _ => {}
         };

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
 use serde::{Deserialize, Serialize};
 
+use super::ApiError;
 use crate::record::counts::add_all;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,8 +37,7 @@ pub(crate) struct WireCounts {
     pub(crate) responses: u64,
     /// Produce and Fetch responses without any error.
     pub(crate) served: u64,
-    /// By API and error, such as `Produce NOT_LEADER_OR_FOLLOWER`.
-    pub(crate) errors: BTreeMap<String, u64>,
+    pub(crate) errors: BTreeMap<ApiError, u64>,
     pub(crate) metadata_requests: u64,
     pub(crate) metadata_request_bytes: u64,
     pub(crate) metadata_response_bytes: u64,
@@ -59,6 +61,13 @@ pub(crate) struct WireCounts {
 }
 
 impl WireCounts {
+    /// The responses of this API that had this error.
+    pub(crate) fn responses_with(&self, api: ApiKey, error: ResponseError) -> u64 {
+        let mut errors = self.errors.iter();
+        let found = errors.find(|(key, _)| key.is_from(api) && key.is_any(&[error]));
+        found.map_or(0, |(_, count)| *count)
+    }
+
     pub(crate) fn add(&mut self, other: &Self) {
         macro_rules! add {
             ($($field:ident)*) => { $(self.$field += other.$field;)* };

@@ -457,7 +457,7 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
                 known(impact.failed),
             ]);
         }
-        for (what, count) in counts.requests.iter().chain(&counts.errors) {
+        for (what, count) in &counts.requests {
             let capped = app
                 .capped_versions
                 .iter()
@@ -466,6 +466,9 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
                 format!(" (capped at version {})", capped.offered_version)
             });
             requests.row([name.clone(), format!("{what}{note}"), grouped(*count)]);
+        }
+        for (error, count) in &counts.errors {
+            requests.row([name.clone(), error.to_string(), grouped(*count)]);
         }
         for Timed { at_ms, what: one } in app.resumed.iter().take(RESUMED_MAX) {
             let offsets = [Some(one.offset), Some(one.previous_position), one.committed]

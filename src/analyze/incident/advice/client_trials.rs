@@ -3,6 +3,9 @@
 
 use std::time::Duration;
 
+use kafka_protocol::error::ResponseError;
+use kafka_protocol::messages::ApiKey;
+
 use super::mechanisms::retry_ms;
 use super::{Case, Trial, change, entry, if_lower, lowered, third};
 use crate::analyze::settings::{
@@ -315,8 +318,8 @@ pub(super) fn heartbeat_interval(case: &Case<'_>) -> Option<Trial> {
         .unwrap_or(HEARTBEAT_INTERVAL.default);
     let learns_by_heartbeat = case.app().is_none_or(|app| {
         app.counts
-            .errors
-            .contains_key("Heartbeat REBALANCE_IN_PROGRESS")
+            .responses_with(ApiKey::Heartbeat, ResponseError::RebalanceInProgress)
+            > 0
     });
     let applies = case.protocol()? == GroupProtocol::Classic
         && learns_by_heartbeat
