@@ -21,6 +21,8 @@ pub struct Scenario {
     pub about: String,
     pub(crate) seed: u64,
     pub cluster: ClusterConfig,
+    /// The Kafka version that its properties were checked against. `--kafka` applies later.
+    pub(crate) checked_kafka: String,
     /// Created before the load begins, with `count` expanded.
     pub topics: Vec<TopicSpec>,
     /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor

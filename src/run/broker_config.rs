@@ -8,17 +8,13 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Node;
 use crate::kafka::admin::{Admin, ConfigResource, ConfigValue};
-use crate::model::{ClusterConfig, secret};
-use crate::properties::server_config;
+use crate::model::secret;
+use crate::plan::Scenario;
+use crate::properties::{Scope, server_config};
 
-/// A warning for each unknown property that `earlier` warnings do not name.
-pub(super) async fn warnings(
-    admin: &Admin,
-    nodes: &[Node],
-    spec: &ClusterConfig,
-    earlier: &[String],
-) -> Vec<String> {
-    let names = unverified(spec, earlier);
+/// A warning for each unknown property that the plan's check has not reported.
+pub(super) async fn warnings(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Vec<String> {
+    let names = unverified(plan);
     let Some((id, listener)) = super::topics::listeners(nodes)
         .first()
         .copied()
@@ -35,7 +31,7 @@ pub(super) async fn warnings(
                 format!(
                     "broker {id} (Kafka {}) does not know `{name}`, and ignores it unless a \
                      plugin reads it",
-                    spec.kafka
+                    plan.cluster.kafka
                 )
             };
             unknown(&names, &reported)
@@ -50,16 +46,14 @@ pub(super) async fn warnings(
 }
 
 /// A broker hides the values of secrets, so they cannot be verified.
-fn unverified<'s>(spec: &'s ClusterConfig, earlier: &[String]) -> Vec<&'s str> {
-    let is_reported = |name: &str| {
-        earlier
-            .iter()
-            .any(|warning| warning.contains(&format!("property `{name}`")))
-    };
+fn unverified(plan: &Scenario) -> Vec<&str> {
+    let is_reported =
+        |name: &str| server_config::unavailable(Scope::Broker, name, &plan.checked_kafka).is_some();
     let is_skipped = |name: &str| {
         secret::is_secret(name) || server_config::is_external(name) || is_reported(name)
     };
-    spec.config
+    plan.cluster
+        .config
         .keys()
         .map(String::as_str)
         .filter(|name| !is_skipped(name))
@@ -91,7 +85,7 @@ mod tests {
                     4\nnum.io.threads = 4\ngroup.share.max.size = 9\ndelegation.token.secret.key \
                     = 'made-up'";
         let checked = crate::plan::read("p.toml", text).unwrap();
-        let names = unverified(&checked.plan.cluster, &checked.warnings.lines());
+        let names = unverified(&checked.plan);
         assert_eq!(names, ["group.share.max.size", "num.io.threads"]);
         let entry = |name: &str, value: Option<&str>| {
             (

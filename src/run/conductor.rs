@@ -534,10 +534,7 @@ impl Run<'_> {
                 &format!("the run's topics and groups begin with {}", plan.prefix()),
             );
         } else {
-            found.extend(
-                broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings)
-                    .await,
-            );
+            found.extend(broker_config::warnings(&admin, cluster.nodes(), plan).await);
         }
         for warning in &found {
             self.screen.note(Tone::Warning, warning);

@@ -8,6 +8,7 @@ use super::sample::{Sample, float, mean};
 use super::student::two_sided_quantile;
 use super::values::value;
 use crate::analyze::findings::Verdict;
+use crate::analyze::problems::Key;
 use crate::model::{MetricId, Unit, units};
 
 /// The noise of a metric is estimated from the baseline, which needs this many values of it.
@@ -82,13 +83,44 @@ impl Tolerance {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GateSubject {
     pub(crate) name: String,
-    /// Losses, hangs, crashes and client bugs of any run: a key that is the same in every run, and
-    /// a description.
-    pub(crate) problems: BTreeMap<String, String>,
+    /// Losses, hangs, crashes and client bugs of any run, each with a description.
+    pub(crate) problems: Vec<(GateKey, String)>,
     /// Reasons why the absence of problems proves nothing.
     pub(crate) caveats: Vec<String>,
     /// Each usable run's value, by metric and scope (such as a group or a fault).
     pub(crate) values: BTreeMap<(&'static str, String), Vec<f64>>,
+}
+
+impl GateSubject {
+    /// Keeps the description of the first run that had the problem.
+    pub(crate) fn add_problem(&mut self, key: GateKey, description: String) {
+        if !self.has_problem(&key) {
+            self.problems.push((key, description));
+        }
+    }
+
+    fn has_problem(&self, key: &GateKey) -> bool {
+        self.problems.iter().any(|(known, _)| known == key)
+    }
+}
+
+/// Identifies a problem between the baseline and the current runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum GateKey {
+    Problem(Key),
+    /// A loss has exceeded the limit that the plan sets on it.
+    Limit(Key),
+    /// The other variants are those of a suite. `fault` is `None` before the first fault.
+    Hang {
+        fault: Option<usize>,
+    },
+    Crash {
+        fault: Option<usize>,
+    },
+    Loss,
+    Bug(String),
+    /// Any other reason for a failure, by its code.
+    Reason(String),
 }
 
 #[derive(Debug, Default)]
@@ -119,7 +151,7 @@ impl Gate {
                 .find(|before| before.name == now.name)
                 .unwrap_or(&nothing);
             for (key, problem) in &now.problems {
-                let (list, word) = if before.problems.contains_key(key) {
+                let (list, word) = if before.has_problem(key) {
                     (&mut gate.notes, "known")
                 } else {
                     (&mut gate.regressions, "new")
@@ -383,7 +415,7 @@ mod tests {
             [GateSubject {
                 problems: keys
                     .iter()
-                    .map(|key| ((*key).to_owned(), (*key).to_owned()))
+                    .map(|key| (GateKey::Reason((*key).to_owned()), (*key).to_owned()))
                     .collect(),
                 ..GateSubject::default()
             }]

@@ -217,6 +217,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         .filter_map(|fields| expect::abort_condition(fields, lists, &scene))
         .collect();
     let mut plan = Scenario {
+        checked_kafka: cluster.spec.kafka.clone(),
         name: name(root).unwrap_or_default().to_owned(),
         about: root
             .text("about")

@@ -3,7 +3,7 @@
 use super::input::{App, Run, RunFile};
 use super::score::sanitize;
 use super::{FAULTS, Scorecard};
-use crate::analyze::compare::gate::GateSubject;
+use crate::analyze::compare::gate::{GateKey, GateSubject};
 use crate::analyze::problems::Kind;
 use crate::digits::grouped;
 
@@ -47,7 +47,6 @@ pub(crate) fn subjects(runs: &[Run]) -> Vec<GateSubject> {
 
 fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
     let is_trusted = file.invalid_reasons(app).is_empty();
-    let mut problems: Vec<(String, String)> = Vec::new();
     for fault in [None].into_iter().chain(
         (0..FAULTS.len())
             .filter(|fault| file.includes(*fault))
@@ -58,18 +57,13 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
             |fault| format!("at {}", FAULTS[fault].name),
         );
         let sample = file.sample(app, fault);
+        if sample.is_hang && is_trusted {
+            subject.add_problem(GateKey::Hang { fault }, format!("hangs {when}"));
+        }
         // A crash needs no trusted measurement.
-        let symptoms = [
-            ("hangs", sample.is_hang && is_trusted),
-            ("crashes", sample.is_crash),
-        ];
-        problems.extend(
-            symptoms
-                .into_iter()
-                .filter(|(_, is_seen)| *is_seen)
-                .map(|(verb, _)| format!("{verb} {when}"))
-                .map(|text| (text.clone(), text)),
-        );
+        if sample.is_crash {
+            subject.add_problem(GateKey::Crash { fault }, format!("crashes {when}"));
+        }
         if fault.is_some() && is_trusted {
             subject
                 .values
@@ -78,23 +72,18 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
                 .extend(sample.outage_ms.map(|ms| ms as f64));
         }
     }
-    problems.extend(app.lost.filter(|lost| *lost > 0).map(|lost| {
-        (
-            "lost".to_owned(),
-            format!("loses {} records", grouped(lost)),
-        )
-    }));
-    problems.extend(
-        app.bugs
-            .iter()
-            .filter(|_| app.fails_for_bugs())
-            .map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))),
-    );
-    problems.extend(
-        app.failures()
-            .into_iter()
-            .map(|(code, reason)| (code.to_owned(), reason.to_owned())),
-    );
+    if let Some(lost @ 1..) = app.lost {
+        subject.add_problem(GateKey::Loss, format!("loses {} records", grouped(lost)));
+    }
+    if app.fails_for_bugs() {
+        for bug in &app.bugs {
+            let description = sanitize(&format!("{}: {}", bug.bug, bug.evidence));
+            subject.add_problem(GateKey::Bug(bug.bug.clone()), description);
+        }
+    }
+    for (code, reason) in app.failures() {
+        subject.add_problem(GateKey::Reason(code.to_owned()), sanitize(reason));
+    }
     if app.lower_bounds.contains(&Kind::Lost) {
         let caveat =
             "its lost records are known only in part, so their number may have grown".to_owned();
@@ -126,11 +115,5 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
                 .or_default()
                 .extend(count.map(|count| count as f64));
         }
-    }
-    for (key, text) in problems {
-        subject
-            .problems
-            .entry(key)
-            .or_insert_with(|| sanitize(&text));
     }
 }

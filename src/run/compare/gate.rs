@@ -1,13 +1,12 @@
 //! Reads a stored comparison for the regression gate.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::CompareError;
 use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
-use crate::analyze::compare::gate::GateSubject;
+use crate::analyze::compare::gate::{GateKey, GateSubject};
 use crate::analyze::metrics::Unknown;
 use crate::analyze::problems::Kind;
 use crate::analyze::verdict::{DAMAGE_EXCEEDED, NOT_AUDITED, classes};
@@ -51,10 +50,7 @@ pub(crate) fn subjects(
                 .push(format!("the audit of {} did not finish", run.folder));
         }
         for (key, problem) in problems(&replay) {
-            subject
-                .problems
-                .entry(key)
-                .or_insert_with(|| format!("{problem}, in {}", run.folder));
+            subject.add_problem(key, format!("{problem}, in {}", run.folder));
         }
         if run.role != Role::Control && !matches!(state, State::Unusable(_)) {
             usable[run.variant] += 1;
@@ -65,7 +61,7 @@ pub(crate) fn subjects(
             );
         }
     }
-    // The runs with an exact value are the better ones, so their mean stands for nothing.
+    // The runs with an exact value are the better ones, so their mean would hide the others.
     for (variant, key) in bounded {
         subjects[variant].values.insert(key, Vec::new());
     }
@@ -108,8 +104,8 @@ fn add_values(replay: &Replay, subject: &mut GateSubject) -> Vec<(&'static str, 
     bounded
 }
 
-/// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass
-/// either.
+/// The failures of a run whose measurements cannot be trusted, for example because its generator was
+/// late. They prove no regression, but the gate cannot pass either.
 fn unproven(replay: &Replay) -> impl Iterator<Item = &String> {
     let all = classes(&replay.findings().reason_codes);
     let reasons = replay.findings().reasons.iter().zip(all.clone());
@@ -118,20 +114,21 @@ fn unproven(replay: &Replay) -> impl Iterator<Item = &String> {
         .map(|(reason, _)| reason)
 }
 
-/// By key: the proven failures, and the losses and client bugs even if the plan allows them.
-fn problems(replay: &Replay) -> BTreeMap<String, String> {
+/// The proven failures, and the losses and client bugs even if the plan allows them.
+fn problems(replay: &Replay) -> Vec<(GateKey, &str)> {
     let findings = replay.findings();
     let classes = classes(&findings.reason_codes);
-    let mut gated = BTreeMap::new();
+    let mut gated = Vec::new();
     for problem in &findings.problems {
         let is_proven = problem
             .reasons
             .iter()
             .any(|position| classes[*position].is_proven(&classes));
         if is_proven || matches!(problem.kind, Kind::Lost | Kind::ClientBug) {
-            gated
-                .entry(format!("{:?}", problem.key))
-                .or_insert_with(|| problem.effect.clone());
+            gated.push((
+                GateKey::Problem(problem.key.clone()),
+                problem.effect.as_str(),
+            ));
         }
         // A known loss can newly exceed the limit that the plan has set on it.
         for position in problem
@@ -140,10 +137,10 @@ fn problems(replay: &Replay) -> BTreeMap<String, String> {
             .filter(|position| findings.reason_codes[**position] == DAMAGE_EXCEEDED)
         {
             if problem.kind == Kind::Lost {
-                gated.insert(
-                    format!("limit of {:?}", problem.key),
-                    findings.reasons[*position].clone(),
-                );
+                gated.push((
+                    GateKey::Limit(problem.key.clone()),
+                    findings.reasons[*position].as_str(),
+                ));
             }
         }
     }
