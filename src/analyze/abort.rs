@@ -65,9 +65,9 @@ mod tests {
     use super::*;
     use crate::analyze::findings::Verdict;
     use crate::plan::read;
-    use crate::record::course::{EndCause, RunEvent};
     use crate::record::event::{Event, TimedEvent};
     use crate::record::sample::Sample;
+    use crate::record::steps::{EndCause, RunEvent};
 
     #[test]
     fn an_outage_in_progress_aborts_the_run_and_fails_it() {

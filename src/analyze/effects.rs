@@ -13,12 +13,12 @@ use super::settings::Settings;
 use crate::digits::{counted, grouped, seconds};
 use crate::ids::{TopicName, TopicPartition};
 use crate::plan::command::{Origin, origin};
-use crate::record::course::RunEvent;
 use crate::record::effects::{
     CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome,
     FlowResult, SkippedRecords, UncheckedInputs,
 };
 use crate::record::event::Event;
+use crate::record::steps::RunEvent;
 
 /// The exit code of a process that SIGTERM has ended.
 const TERMINATED: i64 = 143;

@@ -1,7 +1,7 @@
 //! When a run ended, and why if that was early.
 
-use crate::record::course::EndCause;
 use crate::record::event::{Event, TimedEvent};
+use crate::record::steps::EndCause;
 
 #[derive(Clone, Debug, Default)]
 pub(super) enum Ending {

@@ -39,9 +39,9 @@ use crate::ids::TopicName;
 use crate::judge::cause::Cause;
 use crate::model::MetricId;
 use crate::ordering::Order;
-use crate::record::course::Watched;
 use crate::record::event::Totals;
 use crate::record::groups::TransactionCounts;
+use crate::record::steps::Watched;
 
 /// The outcome of a run in one word.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

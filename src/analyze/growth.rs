@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
-use crate::record::course::{Subject, TopicChange};
 use crate::record::event::{Event, TimedEvent, UNKNOWN_REASON};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
+use crate::record::steps::{Subject, TopicChange};
 
 /// A producer's view of a topic, by group and topic.
 type CachedTopics = BTreeMap<(String, String), BTreeMap<ProducerIndex, CachedTopic>>;

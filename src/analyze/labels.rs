@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::ids::StepNumber;
-use crate::record::course::RunEvent;
 use crate::record::event::Event;
+use crate::record::steps::RunEvent;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Labelled {

@@ -8,8 +8,8 @@ use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::{StepNumber, TopicName};
 pub(crate) use crate::record::apps::Progress;
 use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
-use crate::record::course::Effect;
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
+use crate::record::steps::Effect;
 use crate::record::workers::WorkerEvent;
 
 /// Live metrics of all groups.

@@ -9,10 +9,10 @@ use crate::clock::SECOND_US;
 use crate::digits::joined;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
 use crate::ordering::{CollectTree, Order};
-use crate::record::course::{RunEvent, Subject};
 use crate::record::detected::Detected;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 use crate::record::layer_events::BrokerReport;
+use crate::record::steps::{RunEvent, Subject};
 
 /// A broker that closed one connection accepts the next sooner than this.
 const DOWN_AFTER_US: i64 = SECOND_US;

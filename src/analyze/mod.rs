@@ -88,11 +88,11 @@ use crate::ids::{BrokerId, TopicName};
 use crate::judge::bug::BugKind;
 use crate::model::ProducerSpec;
 use crate::record::apps::app_of_reader;
-use crate::record::course::{DeniedRequests, RunEvent, Watched};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::event::{Event, GroupInfo, Phase, RunStarted, TimedEvent, Totals};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::{StepLedger, StepRecord};
+use crate::record::steps::{DeniedRequests, RunEvent, Watched};
 
 /// The limit on rows for pairs that a step did not affect. Beyond it, only outages are written.
 pub(crate) const ZERO_ROWS_MAX: usize = 100_000;
@@ -398,10 +398,10 @@ impl Analysis {
             commands: &findings.commands,
             problems: &found,
         });
-        for (app, ruling) in findings.apps.iter_mut().zip(&decision.of_apps) {
+        for (app, judgement) in findings.apps.iter_mut().zip(&decision.of_apps) {
             if let Some(work) = &mut app.work {
-                work.verdict = ruling.verdict;
-                (work.reason_codes, work.reasons) = ruling.codes_and_texts();
+                work.verdict = judgement.verdict;
+                (work.reason_codes, work.reasons) = judgement.codes_and_texts();
             }
         }
         findings.verdict = decision.of_run.verdict;

@@ -10,9 +10,9 @@ use std::ops::Range;
 use crate::analyze::window::Window;
 use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
-use crate::record::course::Effect;
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::step::StepLedger;
+use crate::record::steps::Effect;
 
 /// Later steps share one part, because each part holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;

@@ -9,10 +9,10 @@ use super::parts::STEPS_MAX;
 use crate::analyze::histograms::add;
 use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, TopicPartition};
-use crate::record::course::{FollowerSample, RunEvent};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::layer_events::{ControllerChange, PartitionState};
+use crate::record::steps::{FollowerSample, RunEvent};
 
 /// About 10 MB. Later seconds name no broker.
 const SECONDS_MAX: usize = 100_000;
@@ -29,19 +29,26 @@ pub(super) struct Copying {
     pub(super) replicas: BTreeSet<(TopicPartition, BrokerId)>,
     /// The lowest rate of any broker, if one of the topics had throttled replicas.
     pub(super) throttle: Option<u64>,
-    /// By broker: its first and its last sample of received bytes, each with its time.
-    received: BTreeMap<BrokerId, [(i64, u64); 2]>,
+    received: BTreeMap<BrokerId, Received>,
     /// By group, of the seconds that overlap it.
     pub(super) latencies: BTreeMap<String, Option<LatencyHistogram>>,
+}
+
+/// A broker's first and last sample of its received bytes, each with its time.
+#[derive(Clone, Copy, Debug)]
+struct Received {
+    first: (i64, u64),
+    last: (i64, u64),
 }
 
 impl Copying {
     /// The bytes per second of the broker that received most, including its other traffic.
     pub(super) fn rate(&self) -> Option<u64> {
-        let rate = |[(from_us, from), (to_us, to)]: &[(i64, u64); 2]| {
-            to.checked_sub(*from)?
+        let rate = |received: &Received| {
+            let ((from_us, from), (to_us, to)) = (received.first, received.last);
+            to.checked_sub(from)?
                 .saturating_mul(1_000)
-                .checked_div(to_us.abs_diff(*from_us) / 1_000)
+                .checked_div(to_us.abs_diff(from_us) / 1_000)
         };
         self.received.values().filter_map(rate).max()
     }
@@ -117,7 +124,11 @@ impl Replication {
                     .usage
                     .and_then(|usage| Some((usage.read_at_us, usage.rx_bytes_total?)));
                 if let Some((copy, received)) = copy.zip(received) {
-                    copy.received.entry(sample.node).or_insert([received; 2])[1] = received;
+                    let samples = copy.received.entry(sample.node).or_insert(Received {
+                        first: received,
+                        last: received,
+                    });
+                    samples.last = received;
                 }
             }
             (_, Some(RunEvent::Followers { samples })) if self.suspects.len() < SECONDS_MAX => {

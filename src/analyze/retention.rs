@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::settings::Settings;
 use crate::model::PropertyChange;
 use crate::plan::Scenario;
-use crate::record::course::Subject;
+use crate::record::steps::Subject;
 
 /// A topic's property, and the broker's properties that it overrides, each with its unit. The first
 /// of those that is set counts.

@@ -7,8 +7,8 @@ use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, Replicatio
 use crate::ordering::Tree;
 use crate::plan::Scenario;
 use crate::plan::command::FileSettings;
-use crate::record::course::Criteria;
 use crate::record::event::RunStarted;
+use crate::record::steps::Criteria;
 use crate::record::unapplied::{Found, TopicSetting, Unapplied};
 
 #[derive(Clone, Copy, Debug)]

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use crate::analyze::findings::UnplannedFinding;
 use crate::analyze::roles::Roles;
 use crate::ids::{BrokerId, StepNumber};
-use crate::record::course::NodeEffect;
 use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::files::millis;
 use crate::record::step::StepLedger;
+use crate::record::steps::NodeEffect;
 
 #[derive(Clone, Debug)]
 struct Planned {

@@ -29,10 +29,10 @@ use super::problems::{Key, Problem};
 use super::workers::Worker;
 use crate::digits::moment_ms;
 use crate::ordering::Order;
-use crate::record::course::EndCause;
 use crate::record::effects::CommandKind;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
+use crate::record::steps::EndCause;
 
 pub(super) struct Evidence<'a> {
     pub(super) analysis: &'a Analysis,
@@ -473,13 +473,13 @@ fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
         .map_or(Verdict::Pass, |reason| reason.code.class.verdict())
 }
 
-pub(super) struct Ruling {
+pub(super) struct Judgement {
     pub(super) verdict: Verdict,
     /// The most severe first.
     pub(super) reasons: Vec<Reason>,
 }
 
-impl Ruling {
+impl Judgement {
     fn of(mut reasons: Vec<Reason>) -> Self {
         Self {
             verdict: apply_precedence(&mut reasons),
@@ -496,9 +496,9 @@ impl Ruling {
 }
 
 pub(super) struct Decision {
-    pub(super) of_run: Ruling,
+    pub(super) of_run: Judgement,
     /// In the order of [`Evidence::apps`].
-    pub(super) of_apps: Vec<Ruling>,
+    pub(super) of_apps: Vec<Judgement>,
     pub(super) checks: Vec<CheckFinding>,
 }
 
@@ -531,7 +531,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
         .map(|app| of_app(evidence, &app.name, &all))
         .collect();
     Decision {
-        of_run: Ruling::of(all),
+        of_run: Judgement::of(all),
         of_apps,
         checks,
     }
@@ -539,8 +539,8 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass
 /// if a step failed or the run ended early, because it was not exposed to the whole plan.
-fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Ruling {
-    let mut own = Ruling::of(
+fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
+    let mut own = Judgement::of(
         all.iter()
             .filter(|reason| reason.concerns(name))
             .cloned()

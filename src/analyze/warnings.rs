@@ -179,7 +179,7 @@ fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String>
 
 #[test]
 fn a_step_that_timed_out_on_an_overloaded_machine_has_a_warning() {
-    use crate::record::{course::RunEvent, sample::Sample};
+    use crate::record::{sample::Sample, steps::RunEvent};
     for (percent, is_warned) in [(95, true), (30, false)] {
         let sample = Sample::new(&[]).at(
             0,

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::ordering::CollectTree;
-use crate::record::course::Effect;
 use crate::record::step::{StepLedger, StepRecord};
+use crate::record::steps::Effect;
 
 /// Every group has reported a second once this many later seconds have been seen. Its details can
 /// then be discarded, which keeps memory independent of the run's length.

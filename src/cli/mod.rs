@@ -247,7 +247,7 @@ impl Globals {
         let stderr = std::io::stderr();
         let can_redraw = stderr.is_terminal() && !console::is_dumb() && !self.is_verbose();
         Screen::new(
-            Style::suiting(is_quiet, can_redraw),
+            Style::for_output(is_quiet, can_redraw),
             self.colours_on(&stderr),
             clock.clone(),
         )
@@ -353,7 +353,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
 }
 
 fn kafka_version(text: &str) -> Result<String, String> {
-    let version = crate::step::scene::release::release_of(text);
+    let version = crate::step::plan_state::release::release_of(text);
     crate::plan::check_kafka_version(&version).map(|()| version)
 }
 

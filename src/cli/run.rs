@@ -226,7 +226,7 @@ pub(super) async fn execute(
     // Print the result even if the JUnit file cannot be written.
     let exit = show(&ended, output.json, output.view, globals)?;
     if let Some(file) = file {
-        junit::write(file, &document([ended.taken.suite().render()]))?;
+        junit::write(file, &document([ended.results.suite().render()]))?;
     }
     Ok(exit)
 }
@@ -275,13 +275,13 @@ fn metrics_address(text: &str) -> Result<SocketAddr, String> {
 fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::Result<Exit> {
     let mut out = Output::stdout();
     if json {
-        write!(out, "{}", ended.taken.json()?)?;
+        write!(out, "{}", ended.results.json()?)?;
     } else {
         write!(
             out,
             "{}",
             ended
-                .taken
+                .results
                 .view(view.view(), globals.colours_on(&std::io::stdout()))
         )?;
     }
@@ -298,6 +298,6 @@ fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::
     Ok(if ended.interrupted.is_some() {
         Exit::Interrupted
     } else {
-        Exit::from(ended.taken.findings.verdict)
+        Exit::from(ended.results.findings.verdict)
     })
 }

@@ -90,8 +90,8 @@ pub(super) fn sum_of(
     events: impl IntoIterator<Item = crate::record::event::TimedEvent>,
     name: &str,
 ) -> Vec<Observation> {
-    use crate::record::course::RunEvent;
     use crate::record::evidence::Source;
+    use crate::record::steps::RunEvent;
     let mut sum = Observations::default();
     for event in events {
         if let Some(RunEvent::Evidence(evidence)) = RunEvent::of(&event.event) {

@@ -22,6 +22,7 @@ pub(crate) mod launcher;
 pub(crate) mod librdkafka;
 mod members;
 pub mod native;
+mod offset_poller;
 mod producers;
 mod program_proxy;
 pub mod recorder;
@@ -32,7 +33,6 @@ mod schedule;
 mod sent_outputs;
 pub(crate) mod share;
 pub(crate) mod traffic;
-mod witness;
 pub(crate) mod workload;
 
 use std::fmt::Debug;

@@ -29,8 +29,8 @@ use crate::member::launch::Remote;
 use crate::ordering::Order;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
-use crate::record::course::DeniedRequests;
 use crate::record::event::RunStarted;
+use crate::record::steps::DeniedRequests;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
 const KINDS: &[fn(&Scenario) -> Workloads<'_>] = &[

@@ -12,7 +12,7 @@ use crate::cluster::runtime::Capability;
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
 use crate::model::{PropertyChange, StepDuration, Target, TopicSpec, Usage};
-use crate::record::course::{Effect, NodeEffect, Subject};
+use crate::record::steps::{Effect, NodeEffect, Subject};
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync>;
 

@@ -19,7 +19,7 @@ use crate::fault::event::{NumberedStep, Outcome, Scope};
 use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
 use crate::model::{Target, Usage};
-use crate::record::course::Effect;
+use crate::record::steps::Effect;
 
 pub(crate) enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else.

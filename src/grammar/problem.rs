@@ -169,10 +169,13 @@ impl Collector {
         };
         if count.get() < PROBLEMS_MAX && !problems.contains(&problem) {
             count.set(count.get() + 1);
-            let last = (count.get() == PROBLEMS_MAX).then(|| {
-                format!("only the first {PROBLEMS_MAX} problems of this kind are reported")
-            });
-            problems.push(last.into_iter().fold(problem, Problem::hint));
+            let mut problem = problem;
+            if count.get() == PROBLEMS_MAX {
+                problem = problem.hint(format!(
+                    "only the first {PROBLEMS_MAX} problems of this kind are reported"
+                ));
+            }
+            problems.push(problem);
         }
     }
 

@@ -151,7 +151,10 @@ impl Profile {
                 * request.times as u32
         };
         let of_steps = match &fault.0[..] {
-            [Injection::Steps { steps }] => steps.seconds().iter().sum(),
+            [Injection::Steps { steps }] => {
+                let timing = steps.timing();
+                timing.before + timing.during + timing.after
+            }
             [Injection::Poison { .. }] => 20,
             [Injection::Broker { .. }] => 40,
             _ if fault.needs_timeout() => 40,
@@ -475,8 +478,9 @@ fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> 
             error: Some(error.name.to_owned()),
             ..at(point, action, delay_ms)
         };
-        let for_ms = (error.duration() && point.nth == 1 && point.phase != ClientPhase::Retry)
-            .then_some(ERROR_MS);
+        let for_ms =
+            (error.outlasts_request() && point.nth == 1 && point.phase != ClientPhase::Retry)
+                .then_some(ERROR_MS);
         // The name of one such error says that the records were appended.
         if !error.name.ends_with("AFTER_APPEND") {
             faults.push((

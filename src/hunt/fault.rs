@@ -66,8 +66,8 @@ impl Injection {
     }
 
     /// It can use up the retries of a correct client.
-    pub(super) fn duration(&self) -> bool {
-        matches!(self, Self::Steps { steps } if steps.duration())
+    pub(super) fn can_exhaust_retries(&self) -> bool {
+        matches!(self, Self::Steps { steps } if steps.can_exhaust_retries())
             || self
                 .request()
                 .is_some_and(|request| request.for_ms.is_some())
@@ -324,10 +324,10 @@ impl Trial {
                     None
                 }
             });
-        let (warmup, steady, recovery) = match (self.purpose, steps.map(StepFault::seconds)) {
+        let (warmup, steady, recovery) = match (self.purpose, steps.map(StepFault::timing)) {
             (Purpose::Clean, _) => CLEAN_PHASES,
             (Purpose::Control, _) => (1, 1, 4),
-            (_, Some([before, _, after])) => (1, before, after),
+            (_, Some(timing)) => (1, timing.before, timing.after),
             _ if self.kills_broker() => (3, 2, 5),
             // The poison record comes early, so that a slow application gets to it.
             _ if self.parts.iter().any(|part| part.fault.is_step()) => (1, 1, 12),

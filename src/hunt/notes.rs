@@ -2,7 +2,7 @@
 //! share a note.
 
 use super::fault::Injection;
-use super::outcome::Nature;
+use super::outcome::Classification;
 use super::search::Search;
 use super::suspect::{Suspect, SuspectStage};
 use crate::digits::counted;
@@ -45,10 +45,10 @@ fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
         SuspectStage::Excused => {
             let has_retried =
                 !suspect.injections().any(Injection::is_fatal) && !suspect.only_scales();
-            let why = if suspect.symptom.nature == Nature::InstanceIdRefused {
+            let why = if suspect.symptom.classification == Classification::InstanceIdRefused {
                 "because Kafka refuses a static member with UNRELEASED_INSTANCE_ID until its \
                  former session has expired"
-            } else if suspect.symptom.nature == Nature::RejectedByProxy {
+            } else if suspect.symptom.classification == Classification::RejectedByProxy {
                 "but the proxy had rejected one of its requests, so its behaviour with a broker is \
                  unknown"
             } else if has_retried {

@@ -78,8 +78,8 @@ pub(crate) struct Symptom {
     #[serde(deserialize_with = "crate::masking::read_masked")]
     pub(super) detail: String,
     pub(super) at_ms: Option<i64>,
-    #[serde(default)]
-    pub(super) nature: Nature,
+    #[serde(default, rename = "nature")]
+    pub(super) classification: Classification,
     /// Of a crash: the API of the last error before it.
     #[serde(default)]
     pub(super) failed_api: Option<String>,
@@ -88,7 +88,7 @@ pub(crate) struct Symptom {
 /// What the trial shows of a symptom, whatever its faults were.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Nature {
+pub(super) enum Classification {
     #[default]
     Unknown,
     /// A crash that no program intends, such as a null pointer.
@@ -124,16 +124,16 @@ impl Symptom {
             title: title.to_owned(),
             detail,
             at_ms,
-            nature: Nature::Unknown,
+            classification: Classification::Unknown,
             failed_api: None,
         }
     }
 
     /// Whether the two have one cause, even if their faults differ.
     pub(super) fn repeats(&self, other: &Self) -> bool {
-        (&self.title, self.nature, &self.failed_api)
-            == (&other.title, other.nature, &other.failed_api)
-            && (self.nature == Nature::Load || self.failed_api.is_some())
+        (&self.title, self.classification, &self.failed_api)
+            == (&other.title, other.classification, &other.failed_api)
+            && (self.classification == Classification::Load || self.failed_api.is_some())
     }
 
     fn with_exit(self, app: &App, exit: &Exit) -> Self {
@@ -153,13 +153,13 @@ impl Symptom {
                 && since_ms <= exchange.at_ms
                 && Some(exchange.at_ms) <= self.at_ms
         });
-        let nature = if is_unintended {
-            Nature::RuntimeError
+        let classification = if is_unintended {
+            Classification::RuntimeError
         } else {
-            self.nature
+            self.classification
         };
         Self {
-            nature,
+            classification,
             failed_api: failed.map(|one| one.what.api.clone()),
             ..self
         }
@@ -310,10 +310,10 @@ impl Outcome {
             for symptom in outcome
                 .symptoms
                 .iter_mut()
-                .filter(|symptom| symptom.nature != Nature::RuntimeError)
+                .filter(|symptom| symptom.classification != Classification::RuntimeError)
             {
                 if symptom.kind.is_stopping() || !symptom.kind.is_damage() {
-                    symptom.nature = Nature::RejectedByProxy;
+                    symptom.classification = Classification::RejectedByProxy;
                 }
             }
         }
@@ -523,7 +523,7 @@ fn symptoms(app: &App, codes: &[ReasonCode], reasons: &[(Class, String)]) -> Vec
         );
         all.push(if is_load {
             Symptom {
-                nature: Nature::Load,
+                classification: Classification::Load,
                 ..found
             }
         } else {
@@ -536,7 +536,7 @@ fn symptoms(app: &App, codes: &[ReasonCode], reasons: &[(Class, String)]) -> Vec
     ) > 0
     {
         for one in all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang) {
-            one.nature = Nature::InstanceIdRefused;
+            one.classification = Classification::InstanceIdRefused;
         }
     }
     all.order_by_key(|symptom| symptom.kind);

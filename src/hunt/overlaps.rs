@@ -67,7 +67,7 @@ impl Profile {
         let error = self
             .errors_in_clean_run(point)
             .into_iter()
-            .find(|error| error.origin == Origin::Injected && error.duration())?;
+            .find(|error| error.origin == Origin::Injected && error.outlasts_request())?;
         Some(RequestFault {
             error: Some(error.name.to_owned()),
             ..at(point, RuleAction::Error, None)

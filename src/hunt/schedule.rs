@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::fault::{Purpose, TrialFault};
-use super::outcome::Nature;
+use super::outcome::Classification;
 use super::search::{Budget, Search};
 use super::suspect::{REPEATS_MAX, REPEATS_MIN, SuspectStage};
 use crate::ordering::Order;
@@ -32,7 +32,7 @@ impl Search {
     fn in_stage(&self, stage: SuspectStage) -> Vec<usize> {
         let mut all =
             Vec::from_iter((0..self.suspects.len()).filter(|at| self.suspects[*at].stage == stage));
-        all.order_by_key(|at| self.suspects[*at].symptom.nature == Nature::Load);
+        all.order_by_key(|at| self.suspects[*at].symptom.classification == Classification::Load);
         all
     }
 

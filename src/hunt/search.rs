@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::catalog::{Profile, STEP_RANK};
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault};
 use super::list::Pace;
-use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
+use super::outcome::{Classification, Fired, Outcome, Symptom, SymptomKind};
 use super::start_up::StartUp;
 use super::steps::StepFault;
 use super::suspect::{Suspect, SuspectStage, is_excused};
@@ -444,7 +444,7 @@ impl Search {
         let has_shared_start = culprit.part.fault.needs_first_start() && outcome.fired.len() > 1;
         if (is_known(symptom) && !has_shared_start)
             || is_excused_overlap
-            || symptom.nature == Nature::InstanceIdRefused
+            || symptom.classification == Classification::InstanceIdRefused
         {
             suspect.settle_on(&culprit.part);
         }
@@ -452,7 +452,7 @@ impl Search {
             && outcome
                 .symptoms
                 .iter()
-                .all(|symptom| symptom.nature == Nature::Load && is_known(symptom))
+                .all(|symptom| symptom.classification == Classification::Load && is_known(symptom))
         {
             self.mark_held(trial, outcome, &outcome.fired);
             suspect.entries = vec![culprit.part.entry];

@@ -39,6 +39,14 @@ pub(crate) enum StepFault {
 /// The lifetime of SASL sessions in [`StepFault::SessionExpiry`].
 pub(super) const SESSION: Duration = Duration::from_secs(4);
 
+/// The seconds of a trial around a fault's steps.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timing {
+    pub(super) before: u64,
+    pub(super) during: u64,
+    pub(super) after: u64,
+}
+
 impl StepFault {
     pub(super) fn label(&self) -> &'static str {
         match self {
@@ -58,7 +66,7 @@ impl StepFault {
     }
 
     /// It can use up the retries of a correct client.
-    pub(super) fn duration(&self) -> bool {
+    pub(super) fn can_exhaust_retries(&self) -> bool {
         matches!(
             self,
             Self::RepeatedOutage
@@ -69,9 +77,8 @@ impl StepFault {
         )
     }
 
-    /// The seconds before the steps, of the steps, and after them.
-    pub(super) fn seconds(&self) -> [u64; 3] {
-        match self {
+    pub(super) fn timing(&self) -> Timing {
+        let [before, during, after] = match self {
             // A consumer has seconds to notice the new topic, before that grows past its old
             // position.
             Self::RecreateTopic(_) => [6, 1, 10],
@@ -84,6 +91,11 @@ impl StepFault {
             // Enough heartbeats to tell a loop of rebalances from a group that settles.
             Self::SlowJoin => [2, 24, 2],
             Self::SessionExpiry => [2, 0, 12],
+        };
+        Timing {
+            before,
+            during,
+            after,
         }
     }
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, Purpose, Trial};
-use super::outcome::{Nature, SymptomKind};
+use super::outcome::{Classification, SymptomKind};
 use super::search::{Search, Status};
 use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
@@ -301,7 +301,9 @@ impl Search {
             }
             SuspectStage::Merged(other) => self.result_of(other),
             SuspectStage::Slow(_) => FaultResult::Slow,
-            SuspectStage::Excused if suspect.symptom.nature == Nature::RejectedByProxy => {
+            SuspectStage::Excused
+                if suspect.symptom.classification == Classification::RejectedByProxy =>
+            {
                 FaultResult::Unconfirmed
             }
             SuspectStage::Excused => FaultResult::StoppedByDesign,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, TrialFault};
-use super::outcome::{Fired, Nature, Outcome, Symptom, SymptomKind};
+use super::outcome::{Classification, Fired, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
 use crate::ids::ClientPhase;
 use crate::model::{RequestFault, RuleAction};
@@ -385,7 +385,7 @@ impl Suspect {
                 .unwrap_or_else(|| self.fewest_faults.iter().map(|part| &part.fault).collect()),
         ) || (self.only_scales()
             && self.symptom.kind == SymptomKind::Crash
-            && self.symptom.nature != Nature::RuntimeError)
+            && self.symptom.classification != Classification::RuntimeError)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
@@ -412,8 +412,8 @@ impl Suspect {
         let failing =
             |suspect: &Self| Some(suspect.fewest_faults.last()?.fault.outage()?.api.clone());
         let has_same_outage = failing(self).is_some() && failing(self) == failing(other);
-        let is_alike = (&self.symptom.title, self.symptom.nature)
-            == (&other.symptom.title, other.symptom.nature);
+        let is_alike = (&self.symptom.title, self.symptom.classification)
+            == (&other.symptom.title, other.symptom.classification);
         self.symptom.repeats(&other.symptom)
             || (is_alike && (has_same_outage || target(self) == target(other)))
     }
@@ -421,18 +421,25 @@ impl Suspect {
 
 /// A client may stop after a fatal error. It may also give up when failures in a row have used its
 /// retries, but it may not hang then.
-pub(super) fn is_excused(&Symptom { kind, nature, .. }: &Symptom, faults: &[&HuntFault]) -> bool {
+pub(super) fn is_excused(
+    &Symptom {
+        kind,
+        classification,
+        ..
+    }: &Symptom,
+    faults: &[&HuntFault],
+) -> bool {
     let injections = || faults.iter().flat_map(|fault| &fault.0);
-    let is_repeated = injections().any(Injection::duration)
+    let is_repeated = injections().any(Injection::can_exhaust_retries)
         || faults
             .iter()
             .filter(|fault| fault.needs_first_start())
             .count()
             > 1;
-    match nature {
-        Nature::InstanceIdRefused | Nature::RejectedByProxy => true,
-        Nature::RuntimeError | Nature::Load => false,
-        Nature::Unknown => {
+    match classification {
+        Classification::InstanceIdRefused | Classification::RejectedByProxy => true,
+        Classification::RuntimeError | Classification::Load => false,
+        Classification::Unknown => {
             kind.is_stopping()
                 && (injections().any(Injection::is_fatal)
                     || (is_repeated && kind != SymptomKind::Hang))

@@ -15,9 +15,9 @@ pub(crate) use self::file::Writer;
 use super::{Input, Role, Tracker};
 use crate::clock::Moment;
 use crate::record::apps::{AppEvent, owner_of};
-use crate::record::course::RunEvent;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::evidence::Source;
+use crate::record::steps::RunEvent;
 
 /// The recording also ends if this many inputs wait for a slow disk.
 const WAITING_MAX: usize = 200_000;

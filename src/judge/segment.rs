@@ -2,9 +2,9 @@
 
 use super::cause::Cause;
 use crate::ids::{AccessEvent, BrokerId};
-use crate::record::course::InternalTopic;
 use crate::record::evidence::Stage;
 use crate::record::layer_events::Layer;
+use crate::record::steps::InternalTopic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Why {

@@ -47,7 +47,7 @@ use crate::grammar::words;
 use crate::ids::HostPort;
 use crate::model::{PlanSource, secret};
 use crate::ordering::Order;
-use crate::step::scene::release;
+use crate::step::plan_state::release;
 
 pub use crate::grammar::diagnostic::Problems;
 pub use crate::grammar::problem::Severity;

@@ -17,9 +17,9 @@ use crate::model::{MetricId, Window};
 use crate::ordering::CollectTree;
 use crate::properties::SET_FOR_CLIENTS;
 use crate::properties::producer_config::{self, Support, librdkafka_names};
-use crate::record::course::Effect;
+use crate::record::steps::Effect;
 use crate::step::KINDS;
-use crate::step::scene::targets::{ROLE_PATTERN, SENDER_PATTERN};
+use crate::step::plan_state::targets::{ROLE_PATTERN, SENDER_PATTERN};
 
 /// The schema as a JSON value.
 #[must_use]

@@ -12,8 +12,8 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, PartitionView, Security, Traffic};
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd};
-use crate::record::course::FollowerSample;
 use crate::record::load_test::FOLLOWER_DELAY;
+use crate::record::steps::FollowerSample;
 
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]

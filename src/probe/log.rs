@@ -10,11 +10,11 @@ use crate::kafka::raft::image::{
 };
 use crate::kafka::raft::{ImageReason, TailEvent, TailObserver};
 use crate::properties::server_config;
-use crate::record::course::{InternalTopic, RunEvent};
 use crate::record::event::Event;
 use crate::record::layer_events::{
     BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState,
 };
+use crate::record::steps::{InternalTopic, RunEvent};
 
 impl TailObserver for ProbeState {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {

@@ -26,9 +26,9 @@ use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, QuorumView};
 use crate::ordering::CollectTree;
 use crate::record::channel::EventSink;
-use crate::record::course::RunEvent;
 use crate::record::event::Event;
 use crate::record::layer_events::BrokerReport;
+use crate::record::steps::RunEvent;
 
 /// The maximum number of watched topics that the plan does not name.
 const ADOPTED_MAX: usize = 100;

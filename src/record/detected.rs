@@ -1,7 +1,7 @@
 //! What a watch detects. It is recorded like a step, so that it gets an incident and its own
 //! metrics.
 
-use super::course::{Effect, NodeEffect};
+use super::steps::{Effect, NodeEffect};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Detected {

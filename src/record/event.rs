@@ -19,8 +19,6 @@ pub(crate) use crate::record::audit::{
 };
 use crate::record::broker_second::BrokerSecond;
 pub(crate) use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
-pub(crate) use crate::record::course::RunEnvelope;
-use crate::record::course::{Effect, EndCause, Subject};
 pub(crate) use crate::record::groups::GroupEnvelope;
 use crate::record::layer_events::{BrokerReport, ControllerImage, ControllerRecord, ProbeSecond};
 pub(crate) use crate::record::phase::Phase;
@@ -31,6 +29,8 @@ pub use crate::record::run::RunStarted;
 pub(crate) use crate::record::second::GroupSecond;
 pub use crate::record::second::Totals;
 pub(crate) use crate::record::step::StepOutcome;
+pub(crate) use crate::record::steps::RunEnvelope;
+use crate::record::steps::{Effect, EndCause, Subject};
 pub(crate) use crate::record::workers::WorkerEnvelope;
 
 /// An event with its time and the process that observed it.

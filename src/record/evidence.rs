@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::course::RunEvent;
 use super::event::Event;
+use super::steps::RunEvent;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::masking::Masked;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::course::{Effect, EndCause, RunEvent, Subject};
 use super::event::Event;
 use super::layer_events::BrokerReport;
 use super::migrate;
+use super::steps::{Effect, EndCause, RunEvent, Subject};
 use crate::ids::{BrokerId, StepNumber};
 
 /// The details that wait for their event.
@@ -70,7 +70,7 @@ impl PendingDetails {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::course::NodeEffect;
+    use crate::record::steps::NodeEffect;
 
     /// The last of these stored events, once it is complete.
     fn last_of(details: Option<RunEvent>, line: &str) -> Event {

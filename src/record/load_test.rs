@@ -1,4 +1,4 @@
-//! The observations from which the limit of a load test is derived, and the course of a backlog.
+//! The observations from which the limit of a load test is derived, and the progress of a backlog.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::counts::add_all;
-use super::course::RunEvent;
 use super::event::Event;
+use super::steps::RunEvent;
 use crate::ids::BrokerId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Derives typed effects, subjects and end causes from the text descriptions that 0.1.0 recorded.
 //! These rules must not change.
 
-use crate::record::course::NodeEffect::*;
-use crate::record::course::{Effect, EndCause, Subject, TopicChange};
+use crate::record::steps::NodeEffect::*;
+use crate::record::steps::{Effect, EndCause, Subject, TopicChange};
 
 /// The cause in `RunEnded::interrupted`.
 pub(crate) fn end_cause(interrupted: &str) -> EndCause {

@@ -15,7 +15,6 @@ pub(crate) mod bulk;
 pub mod channel;
 pub(crate) mod consumers;
 pub(crate) mod counts;
-pub mod course;
 pub(crate) mod detected;
 pub(crate) mod effects;
 pub(crate) mod error;
@@ -38,6 +37,7 @@ pub(crate) mod requesters;
 pub(crate) mod run;
 pub(crate) mod second;
 pub(crate) mod step;
+pub mod steps;
 pub(crate) mod unapplied;
 pub(crate) mod workers;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, StepNumber};
-use crate::record::course::{Effect, Subject};
 use crate::record::event::{Event, TimedEvent};
+use crate::record::steps::{Effect, Subject};
 
 /// How a step ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

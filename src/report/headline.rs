@@ -12,9 +12,9 @@ use crate::analyze::summary;
 use crate::analyze::workers::State;
 use crate::digits::{bytes, counted, grouped, span_ms, span_us};
 use crate::record::apps::APP_ENGINE;
-use crate::record::course::Watched;
 use crate::record::effects::CommandKind;
 use crate::record::groups::TransactionCounts;
+use crate::record::steps::Watched;
 use crate::report::text::{apps, flows, workers};
 
 /// The label of what the file of `--command-config` changed.

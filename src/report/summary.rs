@@ -2,7 +2,7 @@
 
 use console::measure_text_width;
 
-use self::Omitted::{Bystanders, Figures, FurtherWarnings, GroupsAndNotes, Nothing};
+use self::Omitted::{Figures, FurtherWarnings, GroupsAndNotes, HealthyApps, Nothing};
 use crate::analyze::explanation::model::stated_ms;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Incident;
@@ -35,7 +35,7 @@ const INCIDENTS_HEADING: &str =
 const INCIDENTS_MAX: usize = 6;
 const ITEMS_MAX: usize = 3;
 /// One line stands for this many rows or more.
-const BYSTANDERS_MIN: usize = 2;
+const HEALTHY_APPS_MIN: usize = 2;
 /// The lines of a summary with one problem, with several, and with several applications. The
 /// heading of the incidents and the table of settings are extra.
 const SCREEN_LINES: [usize; 3] = [20, 30, 40];
@@ -46,7 +46,7 @@ const SCREEN_LINES: [usize; 3] = [20, 30, 40];
 enum Omitted {
     Nothing,
     /// The applications without a problem.
-    Bystanders,
+    HealthyApps,
     GroupsAndNotes,
     FurtherWarnings,
     /// All but the counts of records.
@@ -162,7 +162,7 @@ impl Summary<'_> {
         let mut attempts = Vec::from(
             [
                 Nothing,
-                Bystanders,
+                HealthyApps,
                 GroupsAndNotes,
                 FurtherWarnings,
                 Figures,
@@ -215,14 +215,14 @@ impl Summary<'_> {
         let mut applications = self.applications(problems);
         let (listed, footnotes) = self.listed(problems);
         let mut passed = 0;
-        if omitted >= Bystanders {
-            let is_bystander = |row: &[String]| {
+        if omitted >= HealthyApps {
+            let is_healthy = |row: &[String]| {
                 row[1] == Verdict::Pass.word()
                     && !problems
                         .iter()
                         .any(|problem| problem.clients.contains(&row[0]))
             };
-            passed = applications.remove_rows(is_bystander, BYSTANDERS_MIN);
+            passed = applications.remove_rows(is_healthy, HEALTHY_APPS_MIN);
         }
         let passed = Vec::from_iter((passed > 0).then(|| format!("{passed} more passed.")));
         let mut below = vec![

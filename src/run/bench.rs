@@ -232,7 +232,7 @@ impl BenchRunner<'_> {
                 continue;
             }
             let new = new.map(|current| current.into_run(began));
-            first = first.or_else(|| ended.as_ref().ok()?.taken.started().cloned());
+            first = first.or_else(|| ended.as_ref().ok()?.results.started().cloned());
             outcome = outcome.and(self.complete(bench, index, new, ended));
             outcome = outcome.and(
                 first
@@ -305,11 +305,11 @@ impl BenchRunner<'_> {
             self.permissions,
             Some(self.folder.join(directory(index))),
         );
-        options.lent = self.series.cluster();
+        options.shared_cluster = self.series.cluster();
         options.handover = Some(handover);
         let ended = self
             .series
-            .run(&options, &self.series.screen.of_a_part())
+            .run(&options, &self.series.screen.for_subtask())
             .await?;
         if let Some(namespace) = namespace
             && self.series.may_continue()
@@ -348,7 +348,7 @@ impl BenchRunner<'_> {
                 return Ok(());
             }
         };
-        let findings = &ended.taken.findings;
+        let findings = &ended.results.findings;
         let is_interrupted = findings.verdict == Verdict::Interrupted;
         match (new, bench.runs.get_mut(index)) {
             (Some(mut run), _) => {

@@ -35,9 +35,9 @@ pub(crate) async fn find_capacity(
                 existing.disk_budget = disk_budget.clone();
             }
             let options = prepared.options(workers, Some(folder.join(&name)));
-            let ended = series.run(&options, &series.screen.of_a_part()).await?;
-            if ended.taken.findings.verdict != Verdict::Interrupted {
-                let point = SearchRun::of(name, load, &ended.taken.findings);
+            let ended = series.run(&options, &series.screen.for_subtask()).await?;
+            if ended.results.findings.verdict != Verdict::Interrupted {
+                let point = SearchRun::of(name, load, &ended.results.findings);
                 let (tone, reason) = point
                     .reason
                     .as_ref()

@@ -48,9 +48,9 @@ use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
 use crate::masking::Masked;
 use crate::record::channel::{self, EventSink};
-use crate::record::course::{EndCause, RunEvent};
 use crate::record::event::Event;
 use crate::record::folder::RunFolder;
+use crate::record::steps::{EndCause, RunEvent};
 use crate::record::unapplied::Unapplied;
 use crate::report::results::Results;
 use crate::ui::Screen;
@@ -64,12 +64,12 @@ const LOAD_LEAD: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Ended {
     /// The run's results.
-    pub(crate) taken: RunResults,
+    pub(crate) results: RunResults,
     /// The signal that ended the run early, if any.
     pub(crate) interrupted: Option<&'static str>,
     /// The error, if the cluster could not be removed.
     pub(crate) left_behind: Option<ClusterError>,
-    /// Whether every fault still active at the end was undone. If not, a lent cluster is not in its
+    /// Whether every fault still active at the end was undone. If not, a shared cluster is not in its
     /// original state.
     pub(crate) is_healed: bool,
 }
@@ -346,14 +346,14 @@ impl Run<'_> {
         }
         let interrupted = self.stop.cause().and_then(StopCause::signal);
         Ok(Ended {
-            taken: measured?,
+            results: measured?,
             interrupted,
             left_behind,
             is_healed: self.is_healed.load(Ordering::Relaxed),
         })
     }
 
-    /// A ready cluster: the lent one, a matching kept one, or a new one.
+    /// A ready cluster: the shared one, a matching kept one, or a new one.
     async fn cluster(&self) -> Result<Arc<dyn Deployment>, RunError> {
         let mut up = up_options(self.screen, self.clock);
         up.keep = self.options.keep;

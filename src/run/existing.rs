@@ -26,7 +26,7 @@ use crate::model::{
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
-use crate::record::course::{Effect, Subject};
+use crate::record::steps::{Effect, Subject};
 use crate::step::config::{Risk, risk_of};
 use crate::step::new_topic;
 use crate::ui::Screen;
@@ -69,7 +69,7 @@ pub(super) async fn run_with(
     check(options.site.existing, options.permissions, &options.plan)?;
     let Some(existing) = options.site.existing else {
         let source = options
-            .lent
+            .shared_cluster
             .clone()
             .map_or(ClusterSource::Runtime(runtime), ClusterSource::Lent);
         return run_on(source, RunId::fresh(clock), options, screen, clock, stop).await;

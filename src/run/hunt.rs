@@ -18,7 +18,7 @@ use crate::ids::TopicName;
 use crate::masking::{Masked, Masker};
 use crate::model::secret;
 use crate::plan::Parsed;
-use crate::record::course::EndCause;
+use crate::record::steps::EndCause;
 use crate::report::hunt::{trial_folder, trial_namespace};
 use crate::subprocess::{self, Capture, Finished};
 use crate::ui::colour::Tone;
@@ -163,7 +163,7 @@ impl Hunt<'_> {
             permissions,
             Some(folder.clone()),
         );
-        options.lent = self.series.cluster();
+        options.shared_cluster = self.series.cluster();
         let on_existing = match self.existing {
             None => None,
             // Each trial is a run with a prefix and a journal of its own, and removes what it has
@@ -227,7 +227,7 @@ impl Hunt<'_> {
                 .flat_map(|group| &group.topics)
                 .map(TopicName::as_str),
         );
-        let outcome = Outcome::of(trial, &ended.taken.findings, &log, &namespace, &fed);
+        let outcome = Outcome::of(trial, &ended.results.findings, &log, &namespace, &fed);
         if !outcome.is_worth_keeping() && !trial.is_clean_run() {
             let _ = std::fs::remove_dir_all(&folder);
         }
@@ -246,7 +246,7 @@ impl Hunt<'_> {
             cluster
                 .reset(
                     &self.base.plan.cluster,
-                    &up_options(&self.series.screen.of_a_part(), &self.series.clock),
+                    &up_options(&self.series.screen.for_subtask(), &self.series.clock),
                 )
                 .await
                 .map_err(RunError::from)?;

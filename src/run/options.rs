@@ -28,7 +28,7 @@ pub struct RunOptions<'a> {
     pub(crate) reuse: bool,
     /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner
     /// removes it.
-    pub lent: Option<Arc<dyn Deployment>>,
+    pub shared_cluster: Option<Arc<dyn Deployment>>,
     pub(crate) request_log: bool,
     pub(crate) metrics: Option<SocketAddr>,
     /// Set in the runs of a benchmark.
@@ -51,7 +51,7 @@ impl<'a> RunOptions<'a> {
             out,
             keep: false,
             reuse: false,
-            lent: None,
+            shared_cluster: None,
             request_log: false,
             metrics: None,
             handover: None,

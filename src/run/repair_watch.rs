@@ -13,7 +13,7 @@ use crate::cluster::runtime::Deployment;
 use crate::fault::{NumberedStep, Outcome};
 use crate::ids::StepNumber;
 use crate::masking::Masked;
-use crate::record::course::{Effect, NodeEffect, Subject};
+use crate::record::steps::{Effect, NodeEffect, Subject};
 
 #[derive(Debug)]
 pub(super) struct RepairWatch {

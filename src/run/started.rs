@@ -11,10 +11,10 @@ use crate::engine::workload::{self, Workload};
 use crate::masking::MASK;
 use crate::plan::Scenario;
 use crate::properties::unsupported;
-use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{Event, RunStarted};
 use crate::record::load_test::LoadEvent;
 use crate::record::run::{EXISTING_CLUSTER, OPT_LEVEL, low_opt_level};
+use crate::record::steps::{Criteria, RunEvent};
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
 pub(super) fn workloads<'a>(

@@ -13,8 +13,8 @@ use crate::ids::{BrokerId, StepNumber};
 use crate::masking::Masked;
 use crate::probe::StepNudge;
 use crate::record::channel::EventSink;
-use crate::record::course::{Effect, RunEvent};
 use crate::record::event::{Event, StepOutcome};
+use crate::record::steps::{Effect, RunEvent};
 
 #[derive(Debug)]
 pub(super) struct StepRecorder {
@@ -190,8 +190,8 @@ mod tests {
     use super::*;
     use crate::model::{Down, Target};
     use crate::record::channel;
-    use crate::record::course::{NodeEffect, Subject};
     use crate::record::step::StepLedger;
+    use crate::record::steps::{NodeEffect, Subject};
     use crate::step::process::take_down;
 
     fn stop_of(target: &Target, number: u32) -> NumberedStep {

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::record::course::EndCause;
+use crate::record::steps::EndCause;
 use crate::ui::Screen;
 use crate::ui::printer::{self, Kind};
 

@@ -17,8 +17,8 @@ use crate::analyze::maintenance::Detector;
 use crate::model::Expectation;
 use crate::plan::Scenario;
 use crate::record::channel::{CAPACITY, EventSink, EventSource};
-use crate::record::course::EndCause;
 use crate::record::event::{Event, Phase, TimedEvent};
+use crate::record::steps::EndCause;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 

@@ -30,7 +30,7 @@ pub(crate) async fn run_suite(
             let ended = series.run(&options, &series.screen).await?;
             runs.push(match ended.interrupted {
                 Some(_) => Run::missing(number),
-                None => Run::parse(number, &ended.taken.json()?)?,
+                None => Run::parse(number, &ended.results.json()?)?,
             });
         }
         Ok(())

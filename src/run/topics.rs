@@ -27,7 +27,7 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::model::TopicSpec;
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::{Scenario, canary};
-use crate::record::course::{Subject, TopicChange};
+use crate::record::steps::{Subject, TopicChange};
 use crate::record::unapplied::Unapplied;
 use crate::step::{self, new_topic};
 

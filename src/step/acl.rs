@@ -74,12 +74,12 @@ pub(super) static KIND: Definition = define(
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let revokes = arguments.has("revoke");
-    let duration = super::link::duration(arguments, scene);
+    let duration = super::link::duration(arguments, plan_state);
     let verb = if revokes { "revoke" } else { "grant" };
     let word = arguments.choice(verb);
-    let principal = principal(arguments, scene);
+    let principal = principal(arguments, plan_state);
     let (noun, resource) = if arguments.has("group") {
         ("group", AclResource::Group)
     } else {
@@ -87,9 +87,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     };
     let name = arguments.text(noun)?;
     let exists = if resource == AclResource::Group {
-        scene.group(&name).is_some()
+        plan_state.group(&name).is_some()
     } else {
-        scene.topic(&name).is_some()
+        plan_state.topic(&name).is_some()
     };
     let operation = if word.filter(|_| exists)? == "read" {
         AclOperation::Read
@@ -98,9 +98,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     };
     let permission = format!("{} on {noun} {}", word?, name.value);
     let was_revoked = if revokes && duration.is_none() {
-        !scene.revoked.insert(permission.clone())
+        !plan_state.revoked.insert(permission.clone())
     } else {
-        scene.revoked.remove(&permission)
+        plan_state.revoked.remove(&permission)
     };
     let (state, first) = if revokes {
         ("already", "grant")
@@ -143,29 +143,33 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             |duration| change(true).for_a_time(duration, change(false)),
         ));
     };
-    scene.report(problem);
+    plan_state.report(problem);
     None
 }
 
 /// The clients' principal, if ACLs can restrict it.
-fn principal(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<String> {
+fn principal(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<String> {
     let span = arguments.span.clone();
-    let Some(principal) = scene.security.as_ref().map(SecuritySpec::client_principal) else {
+    let Some(principal) = plan_state
+        .security
+        .as_ref()
+        .map(SecuritySpec::client_principal)
+    else {
         let hint = "add `security = { protocol = \"SASL_PLAINTEXT\", mechanism = \"PLAIN\" }` to \
                     [cluster], and omit --bootstrap";
-        return scene.reject(
+        return plan_state.reject(
             span,
             "`acl` requires [cluster.security], because clients and brokers are otherwise one user",
             hint,
         );
     };
-    if scene
+    if plan_state
         .super_users
         .iter()
         .flat_map(|users| users.split(';'))
         .any(|user| user.trim() == principal)
     {
-        return scene.reject(
+        return plan_state.reject(
             span,
             format!("ACLs do not apply to the super user {principal}"),
             "remove it from `super.users`",

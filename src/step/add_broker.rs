@@ -20,30 +20,30 @@ pub(super) static KIND: Definition = define(
 )
 .about("Adds a broker with the next free ID.");
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    if scene.layout.is_some() {
-        join(1, arguments.span.clone(), scene)?;
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    if plan_state.layout.is_some() {
+        join(1, arguments.span.clone(), plan_state)?;
     }
-    if !scene.releases.installed.is_empty() {
+    if !plan_state.releases.installed.is_empty() {
         let problem = Problem::warning(
             arguments.span.clone(),
-            format!("the new broker runs {}", scene.releases.initial),
+            format!("the new broker runs {}", plan_state.releases.initial),
         );
-        scene.report(
+        plan_state.report(
             problem.hint("an earlier `upgrade` does not apply to it; add the broker first"),
         );
     }
     Some(operation())
 }
 
-/// Adds `count` brokers to the scene, unless that exceeds the node limit.
-pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
-    if scene.nodes.count() + count > NODES_MAX {
+/// Adds `count` brokers to the plan state, unless that exceeds the node limit.
+pub(super) fn join(count: usize, span: Range<usize>, plan_state: &mut PlanState<'_>) -> Option<()> {
+    if plan_state.nodes.count() + count > NODES_MAX {
         let message = format!("this step exceeds the limit of {NODES_MAX} nodes per cluster");
-        return scene.reject(span, message, scene.describe_nodes());
+        return plan_state.reject(span, message, plan_state.describe_nodes());
     }
     for _ in 0..count {
-        scene.nodes.join();
+        plan_state.nodes.join();
     }
     Some(())
 }

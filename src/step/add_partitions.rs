@@ -31,25 +31,25 @@ pub(super) static KIND: Definition = define(
     "add-partitions = { topic = \"orders\", to = 6 }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let to = arguments
         .integer("to")
         .and_then(|to| u32::try_from(to).ok());
     let topic = arguments.text("topic")?;
-    let now = scene.topic(&topic)?;
+    let now = plan_state.topic(&topic)?;
     let to = to?;
     if let Some(now) = now.filter(|now| to <= *now) {
         let message = format!(
             "topic `{}` already has {now} partitions at this step, so `to` = {to} adds none",
             topic.value
         );
-        scene.error(
+        plan_state.error(
             arguments.span_of("to"),
             message,
             "`to` is the new total and must exceed the current partition count",
         );
     }
-    scene.topics.grow(topic.value, to);
+    plan_state.topics.grow(topic.value, to);
     Some(operation(&topic.value.into(), to))
 }
 

@@ -61,27 +61,27 @@ pub(super) static KIND: Definition = define(
     "create-topic = { name = \"late\", partitions = 3, replication = 1 }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let shape = topics::shape(arguments, Severity::Warning, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let shape = topics::shape(arguments, Severity::Warning, plan_state);
     let Some(name) = arguments
         .text("name")
-        .and_then(|name| words::name(&name, "name", scene.problems))
+        .and_then(|name| words::name(&name, "name", plan_state.problems))
     else {
-        scene.topics.complete = false;
+        plan_state.topics.complete = false;
         return None;
     };
-    if scene.topics.contains(name) {
+    if plan_state.topics.contains(name) {
         let message = format!("topic `{name}` already exists");
-        scene.error(
+        plan_state.error(
             arguments.span_of("name"),
             message,
             "choose another name, or delete the existing topic first",
         );
     }
-    scene
+    plan_state
         .topics
         .create(name, shape.as_ref().map(|shape| shape.partitions));
-    scene
+    plan_state
         .topics
         .set_replicas(name, shape.as_ref().map(|shape| shape.replication.count()));
     let mut topic = shape?;

@@ -55,9 +55,9 @@ const TIMEOUT_MS: i32 = 4_000;
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let before = arguments.integer("before").map(u64::cast_signed);
-    let (topic, partition) = targets::partitions(arguments, scene)?;
+    let (topic, partition) = targets::partitions(arguments, plan_state)?;
     let bound = before.map_or("before the high watermark".to_owned(), |offset| {
         format!("before offset {offset}")
     });

@@ -18,11 +18,11 @@ pub(super) static KIND: Definition = define(
     "delete-topic = { topic = \"orders\" }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;
-    scene.topic(&topic)?;
-    let line = scene.line(&topic.span);
-    scene.topics.delete(topic.value, line);
+    plan_state.topic(&topic)?;
+    let line = plan_state.line(&topic.span);
+    plan_state.topics.delete(topic.value, line);
     Some(operation(&topic.value.into()))
 }
 

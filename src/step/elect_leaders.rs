@@ -53,10 +53,10 @@ pub(super) static KIND: Definition = define(
 /// A partition, and its leader's epoch before an election.
 type Before = (PartitionIndex, Option<LeaderEpoch>);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let election = arguments.choice("election");
     let may_change_nothing = arguments.choice("unchanged") == Some("continue");
-    let (topic, partition) = targets::partitions(arguments, scene)?;
+    let (topic, partition) = targets::partitions(arguments, plan_state)?;
     let election = if election? == "unclean" {
         Election::Unclean
     } else {

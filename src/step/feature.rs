@@ -42,11 +42,11 @@ pub(super) static KIND: Definition = define(
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let level = arguments
         .integer("level")
         .and_then(|level| i16::try_from(level).ok());
-    let name = words::name(&arguments.text("name")?, "name", scene.problems)?;
+    let name = words::name(&arguments.text("name")?, "name", plan_state.problems)?;
     let to = level.map_or("to the highest level".to_owned(), |level| {
         format!("to level {level}")
     });

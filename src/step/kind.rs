@@ -2,8 +2,8 @@
 
 use super::prelude::*;
 
-/// Checks a step's arguments and applies the step to the scene. `None`: a problem was reported.
-type Read = fn(&Fields<'_>, &mut Scene<'_>) -> Option<Operation>;
+/// Checks a step's arguments and applies the step to the plan state. `None`: a problem was reported.
+type Read = fn(&Fields<'_>, &mut PlanState<'_>) -> Option<Operation>;
 
 pub(crate) struct Definition {
     arguments: &'static Table,

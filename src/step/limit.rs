@@ -48,9 +48,9 @@ pub(super) static KIND: Definition = define(
 )
 .about("Sets or removes a node's CPU, memory and disk limits.");
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     if arguments.has("disk") {
-        return super::slow_disk::read(arguments, scene);
+        return super::slow_disk::read(arguments, plan_state);
     }
     let change = LimitChange {
         cpu_thousandths: arguments.cpus_or_none("cpus"),
@@ -61,19 +61,19 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             arguments.span.clone(),
             "`limit` requires `cpus`, `memory` or both, or else `disk`",
         );
-        scene.report(problem.hint("for example `cpus = 0.5`").absent());
+        plan_state.report(problem.hint("for example `cpus = 0.5`").absent());
     }
     if let Some(Ceiling::AtMost(memory)) = change.memory_bytes
-        && memory <= scene.heap_bytes
+        && memory <= plan_state.heap_bytes
     {
         let message = format!(
             "a heap of {} does not fit in a memory limit of {}",
-            show_size(scene.heap_bytes),
+            show_size(plan_state.heap_bytes),
             show_size(memory)
         );
         let hint = "the kernel may kill the node or reject the limit; to avoid this, allow 1.5 \
                     times the heap size";
-        scene.report(Problem::warning(arguments.span_of("memory"), message).hint(hint));
+        plan_state.report(Problem::warning(arguments.span_of("memory"), message).hint(hint));
     }
     let is_read = change.cpu_thousandths.is_some() == arguments.has("cpus")
         && change.memory_bytes.is_some() == arguments.has("memory");
@@ -84,10 +84,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
                 memory_bytes: None,
             })
     {
-        scene.nodes.forget_all();
+        plan_state.nodes.forget_all();
         return None;
     }
-    node::read(arguments, NodeChange::Limit(change), scene).map(|target| operation(&target, change))
+    node::read(arguments, NodeChange::Limit(change), plan_state)
+        .map(|target| operation(&target, change))
 }
 
 pub(crate) fn operation(target: &Target, change: LimitChange) -> Operation {

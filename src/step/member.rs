@@ -51,24 +51,28 @@ fn kind_of(act: Act) -> StepKind {
     }
 }
 
-pub(super) fn read(arguments: &Fields<'_>, act: Act, scene: &mut Scene<'_>) -> Option<Operation> {
-    Some(operation(&named(arguments, &[act], scene)?, act))
+pub(super) fn read(
+    arguments: &Fields<'_>,
+    act: Act,
+    plan_state: &mut PlanState<'_>,
+) -> Option<Operation> {
+    Some(operation(&named(arguments, &[act], plan_state)?, act))
 }
 
-/// Reads `member` and applies the acts to the scene.
-fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<Member> {
+/// Reads `member` and applies the acts to the plan state.
+fn named(arguments: &Fields<'_>, acts: &[Act], plan_state: &mut PlanState<'_>) -> Option<Member> {
     let At { value, span } = arguments.text("member")?;
     let Some((group, index)) = value
         .split_once('/')
         .and_then(|(group, index)| Some((group, index.parse().ok()?)))
     else {
-        return scene.reject(
+        return plan_state.reject(
             span,
             format!("\"{value}\" is not a member"),
             "write GROUP/NUMBER, such as \"billing/0\"",
         );
     };
-    let count = scene
+    let count = plan_state
         .group(&At {
             value: group,
             span: span.clone(),
@@ -78,7 +82,7 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
         let hint = format!(
             "the group's size is {count}, and members are numbered from 0; `scale` adds members"
         );
-        return scene.reject(
+        return plan_state.reject(
             span,
             format!("member `{value}` does not exist at this step"),
             hint,
@@ -89,7 +93,7 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
         index,
     };
     for act in acts {
-        apply(&member, *act, &span, scene);
+        apply(&member, *act, &span, plan_state);
     }
     Some(member)
 }
@@ -98,12 +102,12 @@ pub(super) fn apply(
     Member { group, index }: &Member,
     act: Act,
     span: &Range<usize>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) {
     if act == Act::Kill {
-        scene.members.killed.insert(group.clone());
+        plan_state.members.killed.insert(group.clone());
     }
-    let Some(state) = scene
+    let Some(state) = plan_state
         .members
         .groups
         .get_mut(group)
@@ -124,7 +128,7 @@ pub(super) fn apply(
             "remove the step; a step that has no effect fails the run",
         ),
     };
-    scene.error(
+    plan_state.error(
         span.clone(),
         format!("member `{group}/{index}` is {found} at this step"),
         hint,
@@ -161,9 +165,9 @@ pub(super) fn read_restart(
     arguments: &Fields<'_>,
     how: Down,
     down: Duration,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
-    let member = named(arguments, &[take_down(how), Act::Start], scene)?;
+    let member = named(arguments, &[take_down(how), Act::Start], plan_state)?;
     let mut fault = operation(&member, take_down(how));
     fault.may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let Operation {
@@ -194,11 +198,11 @@ pub(super) fn read_rolling(
     name: &At<&str>,
     (how, down): (Down, Duration),
     then: Option<(&Condition, Duration)>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
-    let count = scene.group(name)?.len() as u32;
+    let count = plan_state.group(name)?.len() as u32;
     if count == 0 {
-        scene.error(
+        plan_state.error(
             name.span.clone(),
             "the group has no members at this step",
             "add members with `scale`",
@@ -211,7 +215,7 @@ pub(super) fn read_rolling(
     }) {
         let round = Some(member.index + 1);
         for (after, act) in [(None, take_down(how)), (Some(down), Act::Start)] {
-            apply(&member, act, &name.span, scene);
+            apply(&member, act, &name.span, plan_state);
             parts.push(Part {
                 after,
                 round,

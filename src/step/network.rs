@@ -35,29 +35,33 @@ pub(super) static CONNECT: Definition = define(
 )
 .about("Reconnects a node at its previous address.");
 
-fn read_disconnect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, NodeChange::Disconnect, scene)
+fn read_disconnect(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    read(arguments, NodeChange::Disconnect, plan_state)
         .as_ref()
         .map(disconnect)
 }
 
-fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, NodeChange::Connect, scene)
+fn read_connect(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    read(arguments, NodeChange::Connect, plan_state)
         .as_ref()
         .map(connect)
 }
 
 /// Reads the target. These steps need the run's own network, not the host's.
-fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Option<Target> {
-    if scene.network == NetworkMode::Host {
+fn read(
+    arguments: &Fields<'_>,
+    change: NodeChange,
+    plan_state: &mut PlanState<'_>,
+) -> Option<Target> {
+    if plan_state.network == NetworkMode::Host {
         let message = "nodes cannot be disconnected from the host network";
-        scene.error(
+        plan_state.error(
             arguments.span.clone(),
             message,
             "set `network = \"bridge\"` in [cluster]",
         );
     }
-    node::read(arguments, change, scene)
+    node::read(arguments, change, plan_state)
 }
 
 pub(crate) fn disconnect(target: &Target) -> Operation {

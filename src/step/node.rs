@@ -37,10 +37,10 @@ pub(super) const UNRESPONSIVE: &str = "its listener does not respond";
 pub(super) fn read(
     arguments: &Fields<'_>,
     change: NodeChange,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Target> {
-    let Some(target) = targets::read(arguments, scene) else {
-        scene.nodes.forget_all();
+    let Some(target) = targets::read(arguments, plan_state) else {
+        plan_state.nodes.forget_all();
         return None;
     };
     let span = arguments.span_of(if arguments.has("node") {
@@ -55,34 +55,37 @@ pub(super) fn read(
         } else {
             "; use `restart` to stop and start a node by role"
         };
-        return scene.reject(span, message, format!("use a node ID or \"all\"{instead}"));
+        return plan_state.reject(span, message, format!("use a node ID or \"all\"{instead}"));
     }
-    let line = scene.line(&span);
-    if let Some(no_effect) = scene.nodes.apply(change, &target, line) {
-        scene.error(span.clone(), no_effect.message, no_effect.hint);
+    let line = plan_state.line(&span);
+    if let Some(no_effect) = plan_state.nodes.apply(change, &target, line) {
+        plan_state.error(span.clone(), no_effect.message, no_effect.hint);
     }
     if matches!(
         change,
         NodeChange::TakeDown | NodeChange::Pause | NodeChange::Restart | NodeChange::Disconnect
     ) {
-        warn_of_lost_quorum(&target, span, scene);
+        warn_of_lost_quorum(&target, span, plan_state);
     }
     Some(target)
 }
 
-pub(super) fn warn_of_lost_quorum(target: &Target, span: Range<usize>, scene: &Scene<'_>) {
-    if let Some((lost, total)) = scene.nodes.lost_quorum(&scene.nodes.example_of(target)) {
+pub(super) fn warn_of_lost_quorum(target: &Target, span: Range<usize>, plan_state: &PlanState<'_>) {
+    if let Some((lost, total)) = plan_state
+        .nodes
+        .lost_quorum(&plan_state.nodes.example_of(target))
+    {
         let names = if target.is_fixed() {
             format!(" (nodes {})", crate::digits::joined(&lost, ", "))
         } else {
             String::new()
         };
-        if scene.nodes.uses_zookeeper {
+        if plan_state.nodes.uses_zookeeper {
             let message = format!(
                 "with {} of {total} servers down or cut off{names}, ZooKeeper has no majority",
                 lost.len()
             );
-            return scene.report(
+            return plan_state.report(
                 Problem::warning(span, message)
                     .hint("no leader can be elected until ZooKeeper recovers"),
             );
@@ -94,7 +97,7 @@ pub(super) fn warn_of_lost_quorum(target: &Target, span: Range<usize>, scene: &S
         );
         let hint = "no leader can be elected until the quorum recovers; to affect only brokers, \
                     use dedicated controllers: `brokers = 3`, `controllers = 1`";
-        scene.report(Problem::warning(span, message).hint(hint));
+        plan_state.report(Problem::warning(span, message).hint(hint));
     }
 }
 
@@ -102,27 +105,27 @@ pub(super) fn warn_of_lost_quorum(target: &Target, span: Range<usize>, scene: &S
 pub(super) fn listed_brokers(
     ids: &[At<u64>],
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Vec<BrokerId> {
-    listed("brokers", ids, Scene::broker, arguments, scene)
+    listed("brokers", ids, PlanState::broker, arguments, plan_state)
 }
 
 /// Reads the list of nodes in `key`, which is "brokers" or "nodes".
 pub(super) fn listed<'p>(
     key: &str,
     ids: &[At<u64>],
-    find: fn(&Scene<'p>, &At<u64>) -> Option<BrokerId>,
+    find: fn(&PlanState<'p>, &At<u64>) -> Option<BrokerId>,
     arguments: &Fields<'_>,
-    scene: &Scene<'p>,
+    plan_state: &PlanState<'p>,
 ) -> Vec<BrokerId> {
     let mut nodes = Vec::new();
     let noun = key.trim_end_matches('s');
     for id in ids {
-        let Some(node) = find(scene, id) else {
+        let Some(node) = find(plan_state, id) else {
             continue;
         };
         if nodes.contains(&node) {
-            scene.error(
+            plan_state.error(
                 id.span.clone(),
                 format!("{noun} {node} is listed twice"),
                 format!("list each {noun} once"),
@@ -132,7 +135,7 @@ pub(super) fn listed<'p>(
         }
     }
     if ids.is_empty() {
-        scene.error(
+        plan_state.error(
             arguments.span_of(key),
             format!("`{key}` must not be empty"),
             format!("list {noun} IDs, or use \"all\""),

@@ -37,20 +37,20 @@ pub(super) static UNPAUSE: Definition = define(
 )
 .about("Resumes a paused node or member.");
 
-fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_pause(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     if arguments.has("member") {
-        return member::read(arguments, Act::Pause, scene);
+        return member::read(arguments, Act::Pause, plan_state);
     }
-    node::read(arguments, NodeChange::Pause, scene)
+    node::read(arguments, NodeChange::Pause, plan_state)
         .as_ref()
         .map(pause)
 }
 
-fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_unpause(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     if arguments.has("member") {
-        return member::read(arguments, Act::Unpause, scene);
+        return member::read(arguments, Act::Unpause, plan_state);
     }
-    node::read(arguments, NodeChange::Unpause, scene)
+    node::read(arguments, NodeChange::Unpause, plan_state)
         .as_ref()
         .map(unpause)
 }

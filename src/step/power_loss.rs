@@ -30,12 +30,12 @@ pub(super) static KIND: Definition = define(
 
 const TRUNCATION_TIME: Duration = Duration::from_secs(1);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     // The grammar has reported this key: a dedicated controller has no partition logs.
     if arguments.has("node") {
         return None;
     }
-    node::read(arguments, NodeChange::TakeDown, scene)
+    node::read(arguments, NodeChange::TakeDown, plan_state)
         .as_ref()
         .map(operation)
 }

@@ -7,8 +7,8 @@ pub(super) use futures_util::future::{FutureExt, TryFutureExt, join_all};
 pub(super) use kafka_protocol::messages::ApiKey;
 
 pub(super) use super::kind::{Definition, define};
-pub(super) use super::scene::nodes::NodeChange;
-pub(super) use super::scene::{Scene, targets, topics};
+pub(super) use super::plan_state::nodes::NodeChange;
+pub(super) use super::plan_state::{PlanState, targets, topics};
 pub(super) use super::text;
 pub(super) use crate::cluster::runtime::Capability;
 pub(super) use crate::cluster::{Node, NodeState};
@@ -27,4 +27,4 @@ pub(super) use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, 
 pub(super) use crate::model::units::{show_duration, show_size};
 pub(super) use crate::model::*;
 pub(super) use crate::model::{Estimate, StepDuration};
-pub(super) use crate::record::course::{Effect, NodeEffect, Subject, TopicChange};
+pub(super) use crate::record::steps::{Effect, NodeEffect, Subject, TopicChange};

@@ -60,56 +60,60 @@ pub(super) static START: Definition = define(
 
 const SHUTDOWN: Duration = Duration::from_secs(2);
 
-fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_kill(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     if arguments.has("member") {
-        return member::read(arguments, Act::Kill, scene);
+        return member::read(arguments, Act::Kill, plan_state);
     }
-    read_fault(arguments, Some(Down::Kill), scene)
+    read_fault(arguments, Some(Down::Kill), plan_state)
 }
 
-fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_stop(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let grace = arguments.duration("grace");
     if arguments.has("member") {
-        return member::read(arguments, Act::Stop(grace?), scene);
+        return member::read(arguments, Act::Stop(grace?), plan_state);
     }
-    read_fault(arguments, grace.map(|grace| Down::Stop { grace }), scene)
+    read_fault(
+        arguments,
+        grace.map(|grace| Down::Stop { grace }),
+        plan_state,
+    )
 }
 
 /// A pod does not stay down, so its fault is a restart.
 fn read_fault(
     arguments: &Fields<'_>,
     how: Option<Down>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
     let target = node::read(
         arguments,
-        if scene.has_pods {
+        if plan_state.has_pods {
             NodeChange::Restart
         } else {
             NodeChange::TakeDown
         },
-        scene,
+        plan_state,
     )?;
-    Some(if scene.has_pods {
+    Some(if plan_state.has_pods {
         super::restart::operation(&target, how?, Duration::ZERO)
     } else {
         take_down(&target, how?)
     })
 }
 
-fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_start(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     if arguments.has("member") {
-        return member::read(arguments, Act::Start, scene);
+        return member::read(arguments, Act::Start, plan_state);
     }
-    if scene.has_pods {
+    if plan_state.has_pods {
         let message = "Kubernetes restarts a pod by itself, so it cannot be started later";
-        return scene.reject(
+        return plan_state.reject(
             arguments.span.clone(),
             message,
             "remove this step; `kill` and `stop` wait for the pod's return",
         );
     }
-    node::read(arguments, NodeChange::Start, scene)
+    node::read(arguments, NodeChange::Start, plan_state)
         .as_ref()
         .map(start)
 }

@@ -109,18 +109,18 @@ enum Records {
     Latest(i64),
 }
 
-fn read_poison(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_poison(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let kind = arguments.choice("kind");
     let size = arguments.size("size");
     let value = arguments.text("value");
     if arguments.has("size") && kind != Some("oversized") {
-        scene.error(
+        plan_state.error(
             arguments.key_span("size"),
             "`size` requires `kind = \"oversized\"`",
             "remove it",
         );
     }
-    let (topic, partition) = targets::partitions(arguments, scene)?;
+    let (topic, partition) = targets::partitions(arguments, plan_state)?;
     let (records, what) = match (value, kind?) {
         (Some(value), _) => (
             Records::Poison(Some(value.value.into())),
@@ -134,9 +134,9 @@ fn read_poison(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operatio
     Some(operation(&POISON, &topic, partition, records, &what))
 }
 
-fn read_resend(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read_resend(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let records = arguments.integer("records");
-    let (topic, partition) = targets::partitions(arguments, scene)?;
+    let (topic, partition) = targets::partitions(arguments, plan_state)?;
     Some(operation(
         &RESEND,
         &topic,

@@ -54,8 +54,8 @@ pub(super) static KIND: Definition = define(
 const NONE: Quotas = [None, None];
 const UNDO_TIMEOUT: Duration = Duration::from_secs(15);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let duration = super::link::duration(arguments, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let duration = super::link::duration(arguments, plan_state);
     let quotas =
         ["produce", "fetch"].map(|key| arguments.byte_rate(key).map(std::num::NonZeroU64::get));
     if !arguments.has("produce") && !arguments.has("fetch") {
@@ -63,7 +63,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             arguments.span.clone(),
             "`quota` requires `produce`, `fetch` or both",
         );
-        scene.report(problem.hint("for example `produce = \"1 MB/s\"`").absent());
+        plan_state.report(problem.hint("for example `produce = \"1 MB/s\"`").absent());
     }
     let set = (quotas != NONE).then(|| operation(quotas))?;
     Some(if let Some(duration) = duration {

@@ -75,15 +75,15 @@ pub(super) static KIND: Definition = define(
 
 const MOVE: Duration = Duration::from_secs(3);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let within = arguments.duration("within");
     let throttle = arguments.byte_rate_or_none("throttle");
     let topic = arguments.text("topic")?;
-    let partitions = scene.topic(&topic)?;
+    let partitions = plan_state.topic(&topic)?;
     let to = if arguments.has("to") {
-        to_replicas(arguments, &topic, partitions, scene)
+        to_replicas(arguments, &topic, partitions, plan_state)
     } else {
-        over_brokers(arguments, &topic, scene)
+        over_brokers(arguments, &topic, plan_state)
     };
     let topic = TopicName::from(topic.value);
     let to = to?;
@@ -110,7 +110,7 @@ fn to_replicas(
     arguments: &Fields<'_>,
     topic: &At<&str>,
     partitions: Option<u32>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Reassignment> {
     let partition = arguments.integer("partition").map(|value| At {
         value,
@@ -118,13 +118,13 @@ fn to_replicas(
     });
     match (arguments.one_or_each("to")?, partition) {
         (OneOrEach::One(row), Some(partition)) => {
-            let partition = targets::existing(&partition, topic, partitions, scene);
-            let replicas = topics::replicas(&row, scene);
+            let partition = targets::existing(&partition, topic, partitions, plan_state);
+            let replicas = topics::replicas(&row, plan_state);
             Some(Reassignment::One(partition?, replicas?))
         }
         (OneOrEach::One(row), None) => {
             let message = "a single replica list requires `partition`";
-            scene.reject(
+            plan_state.reject(
                 row.span,
                 message,
                 "add `partition = 0`, or give one list per partition, as in `to = [[2, 1], [1, \
@@ -133,7 +133,7 @@ fn to_replicas(
         }
         (OneOrEach::Each(_), Some(_)) => {
             let message = "`to` must be a single replica list when `partition` is set";
-            scene.reject(
+            plan_state.reject(
                 arguments.span_of("to"),
                 message,
                 "use `to = [2, 1]`, or remove `partition`",
@@ -148,7 +148,7 @@ fn to_replicas(
                     topic.value,
                     rows.len()
                 );
-                scene.error(
+                plan_state.error(
                     arguments.span_of("to"),
                     message,
                     "give one list per partition, or select a single partition with `partition`",
@@ -156,7 +156,7 @@ fn to_replicas(
             }
             let rows: Vec<Option<Vec<BrokerId>>> = rows
                 .iter()
-                .map(|row| topics::replicas(row, scene))
+                .map(|row| topics::replicas(row, plan_state))
                 .collect();
             rows.into_iter()
                 .collect::<Option<Vec<_>>>()
@@ -168,13 +168,13 @@ fn to_replicas(
 fn over_brokers(
     arguments: &Fields<'_>,
     topic: &At<&str>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Reassignment> {
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed
-        .map(|ids| node::listed_brokers(&ids, arguments, scene))
+        .map(|ids| node::listed_brokers(&ids, arguments, plan_state))
         .unwrap_or_default();
-    if let Some(replicas) = scene
+    if let Some(replicas) = plan_state
         .topics
         .replicas_of(topic.value)
         .filter(|replicas| !brokers.is_empty() && *replicas > brokers.len())
@@ -184,7 +184,7 @@ fn over_brokers(
             topic.value,
             brokers.len()
         );
-        scene.error(
+        plan_state.error(
             arguments.span_of("brokers"),
             message,
             "list more brokers, or change the replication factor with `to`",

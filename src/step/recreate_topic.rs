@@ -64,18 +64,18 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between attempts to create the new topic.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;
-    let before = scene.topic(&topic)?;
-    let shape = topics::reshape(arguments, scene)?;
+    let before = plan_state.topic(&topic)?;
+    let shape = topics::reshape(arguments, plan_state)?;
     let partitions = shape.partitions.or(before);
     let replicas = shape
         .replication
         .as_ref()
         .map(Replication::count)
-        .or_else(|| scene.topics.replicas_of(topic.value));
-    scene.topics.create(topic.value, partitions);
-    scene.topics.set_replicas(topic.value, replicas);
+        .or_else(|| plan_state.topics.replicas_of(topic.value));
+    plan_state.topics.create(topic.value, partitions);
+    plan_state.topics.set_replicas(topic.value, replicas);
     Some(operation(&topic.value.into(), &shape))
 }
 

@@ -42,10 +42,10 @@ const REPEAT_DEPTH_MAX: usize = 3;
 
 /// Checks the body twice if it runs more than once, because the state after the first iteration may
 /// be invalid for the second.
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    if scene.depth > REPEAT_DEPTH_MAX {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    if plan_state.depth > REPEAT_DEPTH_MAX {
         let message = format!("`repeat` can be nested at most {REPEAT_DEPTH_MAX} levels deep");
-        return scene.reject(
+        return plan_state.reject(
             arguments.span.clone(),
             message,
             "multiply the outer `times` instead",
@@ -56,23 +56,23 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         .and_then(|times| u32::try_from(times).ok());
     let body = arguments.tables("steps");
     if body.is_empty() && arguments.has("steps") {
-        scene.error(
+        plan_state.error(
             arguments.span_of("steps"),
             "`steps` must not be empty",
             "for example `{ at = \"0s\", kill = { broker = 2 } }`",
         );
     }
-    let steps = sequence::read(&body, scene);
+    let steps = sequence::read(&body, plan_state);
     if times.is_some_and(|times| times > 1) {
-        sequence::read(&body, scene);
+        sequence::read(&body, plan_state);
     }
     // Brokers added in the iterations that are not checked still join the cluster.
     let more = u64::from(times?.saturating_sub(2)).saturating_mul(u64::from(joining(&steps)));
-    if more > 0 && scene.layout.is_some() {
+    if more > 0 && plan_state.layout.is_some() {
         add_broker::join(
             usize::try_from(more).unwrap_or(usize::MAX),
             arguments.span_of("times"),
-            scene,
+            plan_state,
         )?;
     }
     Some(operation(times?, steps))

@@ -59,8 +59,8 @@ pub(super) static KIND: Definition = define(
     "replace = { broker = 2, address = \"new\" }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let how = shutdown_method("how", arguments, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let how = shutdown_method("how", arguments, plan_state);
     let down = arguments.duration("down");
     let disk = arguments.choice("disk");
     let address = arguments.choice("address");
@@ -68,32 +68,32 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("node") {
         return None;
     }
-    let target = node::read(arguments, NodeChange::Restart, scene)?;
+    let target = node::read(arguments, NodeChange::Restart, plan_state)?;
     let replacement = Replacement {
         release: None,
         has_empty_disk: disk? == "empty",
         has_new_address: address? == "new",
     };
-    if let Some(problem) = unsupported(&replacement, arguments, scene) {
-        scene.report(problem);
+    if let Some(problem) = unsupported(&replacement, arguments, plan_state) {
+        plan_state.report(problem);
         return None;
     }
-    if replacement.has_empty_disk && matches!(scene.layout, Some(Layout::Combined { .. })) {
+    if replacement.has_empty_disk && matches!(plan_state.layout, Some(Layout::Combined { .. })) {
         let problem = Problem::warning(
             arguments.span.clone(),
             "a combined node loses its metadata log and its votes along with its disk",
         );
-        scene.report(problem.hint(
+        plan_state.report(problem.hint(
             "this can lose committed metadata; use dedicated controllers: `brokers = 3`, \
              `controllers = 1`",
         ));
     }
-    if replacement.has_new_address && !scene.proxied.is_empty() {
+    if replacement.has_new_address && !plan_state.proxied.is_empty() {
         let problem = Problem::warning(
             arguments.span_of("address"),
             "the old address keeps working for applications and observed groups",
         );
-        scene.report(
+        plan_state.report(
             problem.hint("for those, use a `protocol` step with `fault = \"new-addresses\"`"),
         );
     }
@@ -103,20 +103,23 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 fn unsupported(
     replacement: &Replacement,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Problem> {
     let (message, hint) = if !replacement.has_new_address {
         (!replacement.has_empty_disk).then_some((
             "the replacement has the same disk and address",
             "use `restart`, or `address = \"new\"`",
         ))?
-    } else if scene.network == NetworkMode::Host {
+    } else if plan_state.network == NetworkMode::Host {
         (
             "a new address is not supported on the host network",
             "set `network = \"bridge\"` in [cluster]",
         )
     } else {
-        let has_tls = scene.security.as_ref().is_some_and(|security| security.tls);
+        let has_tls = plan_state
+            .security
+            .as_ref()
+            .is_some_and(|security| security.tls);
         has_tls.then_some((
             "a new address needs the client proxy, which does not support TLS",
             "use `protocol = \"SASL_PLAINTEXT\"`",

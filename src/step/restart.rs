@@ -61,30 +61,30 @@ pub(super) static KIND: Definition = define(
     "restart = { broker = 2, down = \"4s\" }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let how = shutdown_method("how", arguments, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let how = shutdown_method("how", arguments, plan_state);
     let loses_power = arguments.choice("how") == Some(POWER_LOSS);
     if loses_power && !arguments.has("broker") {
-        return scene.reject(
+        return plan_state.reject(
             arguments.span_of("how"),
             "only a broker can lose power",
             "use `how = \"kill\"`",
         );
     }
     if arguments.has("member") {
-        return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
+        return member::read_restart(arguments, how?, arguments.duration("down")?, plan_state);
     }
     if arguments.has("unchanged") {
-        scene.error(
+        plan_state.error(
             arguments.key_span("unchanged"),
             "`unchanged` applies only to a member",
             "remove this key",
         );
     }
-    let down = downtime(arguments, scene);
-    let target = node::read(arguments, NodeChange::Restart, scene)?;
+    let down = downtime(arguments, plan_state);
+    let target = node::read(arguments, NodeChange::Restart, plan_state)?;
     if target == Target::All {
-        warn_if_all_restart(arguments.span_of("broker"), scene);
+        warn_if_all_restart(arguments.span_of("broker"), plan_state);
     }
     Some(if loses_power {
         by_fault(&target, super::power_loss::operation, POWER_LOSS, down?)
@@ -94,31 +94,35 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// How long nodes stay down. Kubernetes restarts a pod as soon as it can.
-pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
+pub(super) fn downtime(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Duration> {
     let down = arguments.duration("down")?;
-    if scene.has_pods && arguments.has("down") && !down.is_zero() {
+    if plan_state.has_pods && arguments.has("down") && !down.is_zero() {
         let hint =
             "remove `down`, or set it to \"0s\", for example with --set 'step.*.rolling.down=0s'";
-        scene.error(
+        plan_state.error(
             arguments.span_of("down"),
             "Kubernetes restarts a pod by itself, so its downtime cannot be chosen",
             hint,
         );
     }
-    Some(if scene.has_pods { Duration::ZERO } else { down })
+    Some(if plan_state.has_pods {
+        Duration::ZERO
+    } else {
+        down
+    })
 }
 
 /// Reads the shutdown method: `kill`, or `stop` with its grace period.
 pub(super) fn shutdown_method(
     key: &str,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Down> {
     let how = arguments.choice(key);
     let grace = arguments.duration("grace");
     if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
         let message = format!("`grace` applies to \"stop\", not to \"{how}\"");
-        scene.error(
+        plan_state.error(
             arguments.key_span("grace"),
             message,
             format!("set `{key} = \"stop\"`, or remove `grace`"),
@@ -131,13 +135,13 @@ pub(super) fn shutdown_method(
 }
 
 /// Warns that restarting all combined nodes at once loses the quorum temporarily.
-fn warn_if_all_restart(span: Range<usize>, scene: &Scene<'_>) {
-    let combined = scene
+fn warn_if_all_restart(span: Range<usize>, plan_state: &PlanState<'_>) {
+    let combined = plan_state
         .layout
         .filter(|layout| layout.brokers() == layout.controllers() && layout.nodes().len() > 1);
     if combined.is_some() {
         let message = "restarting all nodes at once makes the metadata quorum unavailable";
-        scene.report(
+        plan_state.report(
             Problem::warning(span, message).hint("use `rolling` to restart one node at a time"),
         );
     }

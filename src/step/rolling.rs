@@ -62,24 +62,24 @@ pub(super) static KIND: Definition = define(
 const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
 pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let how = shutdown_method("restart", arguments, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let how = shutdown_method("restart", arguments, plan_state);
     let down = if arguments.has("group") {
         arguments.duration("down")
     } else {
-        downtime(arguments, scene)
+        downtime(arguments, plan_state)
     };
     let within = arguments.duration("within");
-    let then = wait::condition("then", arguments, scene);
+    let then = wait::condition("then", arguments, plan_state);
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed
         .as_ref()
-        .map(|ids| listed_brokers(ids, arguments, scene));
+        .map(|ids| listed_brokers(ids, arguments, plan_state));
     if arguments.has("within")
         && (!arguments.has("then") || then.as_ref().and_then(Condition::time).is_some())
     {
         let message = "`within` requires a condition in `then`";
-        scene.error(
+        plan_state.error(
             arguments.key_span("within"),
             message,
             "add `then = \"isr-full\"`, or remove `within`",
@@ -90,13 +90,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             &arguments.text("group")?,
             (how?, down?),
             then.as_ref().zip(within),
-            scene,
+            plan_state,
         );
     }
     let each = brokers
         .clone()
-        .unwrap_or_else(|| scene.nodes.brokers().to_vec());
-    roll(&each, arguments.span_of("brokers"), scene);
+        .unwrap_or_else(|| plan_state.nodes.brokers().to_vec());
+    roll(&each, arguments.span_of("brokers"), plan_state);
     Some(operation(
         &brokers.unwrap_or_default(),
         how?,
@@ -106,23 +106,23 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     ))
 }
 
-/// Applies a rolling restart to the scene. Each broker must be running before its turn.
-pub(super) fn roll(brokers: &[BrokerId], span: Range<usize>, scene: &mut Scene<'_>) {
-    let line = scene.line(&span);
+/// Applies a rolling restart to the plan state. Each broker must be running before its turn.
+pub(super) fn roll(brokers: &[BrokerId], span: Range<usize>, plan_state: &mut PlanState<'_>) {
+    let line = plan_state.line(&span);
     let mut risky = None;
     for broker in brokers {
-        risky = risky.or_else(|| scene.nodes.lost_quorum(&[*broker]).map(|_| *broker));
+        risky = risky.or_else(|| plan_state.nodes.lost_quorum(&[*broker]).map(|_| *broker));
         if let Some(no_effect) =
-            scene
+            plan_state
                 .nodes
                 .apply(NodeChange::Restart, &Target::Node(*broker), line)
         {
-            scene.error(span, no_effect.message, no_effect.hint);
+            plan_state.error(span, no_effect.message, no_effect.hint);
             return;
         }
     }
     if let Some(risky) = risky {
-        warn_of_lost_quorum(&Target::Node(risky), span, scene);
+        warn_of_lost_quorum(&Target::Node(risky), span, plan_state);
     }
 }
 

@@ -37,17 +37,17 @@ pub(super) static KIND: Definition = define(
     "scale = { group = \"billing\", to = 3 }",
 );
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let to = arguments.integer("to");
     let grace = arguments.duration("grace");
     let name = arguments.text("group")?;
-    let states = scene.group(&name)?;
+    let states = plan_state.group(&name)?;
     let to = to? as u32;
     let grace = grace?;
     let group = name.value.to_owned();
-    if to > 1 && scene.members.listening.contains(&group) {
+    if to > 1 && plan_state.members.listening.contains(&group) {
         let message = format!("`{group}` has `listen`, which serves one instance");
-        scene.error(
+        plan_state.error(
             arguments.span_of("to"),
             message,
             "make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`",
@@ -58,7 +58,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         .collect();
     if stopped.is_empty() && to as usize <= states.len() {
         let message = format!("scaling `{group}` to {to} starts or stops no member at this step");
-        scene.error(
+        plan_state.error(
             arguments.span_of("to"),
             message,
             "choose another size; `start` brings back a member that is down",
@@ -72,10 +72,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             },
             Act::Stop(grace),
             &name.span,
-            scene,
+            plan_state,
         );
     }
-    scene
+    plan_state
         .members
         .groups
         .get_mut(&group)?

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::scene::Scene;
+use super::plan_state::PlanState;
 use super::{restart, wait};
 use crate::cluster::runtime::Capability;
 use crate::fault::operation::{Operation, TimedStep};
@@ -15,7 +15,7 @@ use crate::model::{Condition, Estimate, StepDuration, Usage};
 use crate::ordering::Order;
 use crate::step::KINDS;
 
-pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TimedStep> {
+pub(crate) fn read(steps: &[Fields<'_>], plan_state: &mut PlanState<'_>) -> Vec<TimedStep> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {
         // A step with an invalid time keeps its position in the file, to avoid follow-on errors
@@ -24,20 +24,20 @@ pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TimedStep
         timed.push((step.duration("at").unwrap_or(before), step));
     }
     timed.order_by_key(|(at, _)| *at);
-    scene.depth += 1;
+    plan_state.depth += 1;
     let read = |(at, step)| {
         Some(TimedStep {
             at,
-            operation: operation(step, scene)?,
-            line: scene.line(&step.span),
+            operation: operation(step, plan_state)?,
+            line: plan_state.line(&step.span),
         })
     };
     let steps = timed.into_iter().filter_map(read).collect();
-    scene.depth -= 1;
+    plan_state.depth -= 1;
     steps
 }
 
-fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn operation(step: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let definition = KINDS
         .iter()
         .find(|definition| step.has(definition.kind().name));
@@ -45,18 +45,18 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let Some((definition, arguments)) =
         definition.and_then(|definition| Some((definition, step.table(definition.kind().name)?)))
     else {
-        scene.nodes.forget_all();
-        scene.links.forget_all();
-        scene.client_links.forget_all();
+        plan_state.nodes.forget_all();
+        plan_state.links.forget_all();
+        plan_state.client_links.forget_all();
         return None;
     };
-    let mut operation = (definition.read)(&arguments, scene)?;
+    let mut operation = (definition.read)(&arguments, plan_state)?;
     if step.has("hold") {
-        operation = held(operation, step, &arguments, scene)?;
+        operation = held(operation, step, &arguments, plan_state)?;
     }
     if operation.needs.is_some_and(Capability::requires_kraft) {
         let name = definition.kind().name;
-        scene.require_kraft(
+        plan_state.require_kraft(
             step.key_span(name),
             &format!("`{name}`"),
             "remove the step, or use KRaft",
@@ -64,11 +64,11 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let label = step
         .text("label")
-        .and_then(|label| words::name(&label, "label", scene.problems))
+        .and_then(|label| words::name(&label, "label", plan_state.problems))
         .map(str::to_owned);
     Some(Operation {
         label,
-        only_if: step.text("if").and_then(|text| usage(&text, scene)),
+        only_if: step.text("if").and_then(|text| usage(&text, plan_state)),
         ..operation
     })
 }
@@ -77,22 +77,22 @@ fn held(
     operation: Operation,
     step: &Fields<'_>,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Operation> {
     let span = step.key_span("hold");
-    if scene.members.apps.is_empty() {
-        return scene.reject(
+    if plan_state.members.apps.is_empty() {
+        return plan_state.reject(
             span,
             "`hold` requires an application, but the plan has none",
             "add `[[apps]]`, or remove this key",
         );
     }
     let within = step.duration("hold")?;
-    let apps = scene.members.apps.iter().cloned().collect();
+    let apps = plan_state.members.apps.iter().cloned().collect();
     let wait = wait::for_apps_or_continue(Condition::AppsMet(apps), within);
     let has_duration = arguments.has("for") || operation.kind == restart::KIND.kind();
     let Some(work) = operation.work.held(&wait).filter(|_| has_duration) else {
-        return scene.reject(
+        return plan_state.reject(
             span,
             "`hold` applies only to a `restart`, and to a fault with `for`",
             "remove this key, or add a `wait` for \"apps-met\" before the repair",
@@ -116,20 +116,21 @@ fn held(
     })
 }
 
-fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
+fn usage(text: &At<&str>, plan_state: &PlanState<'_>) -> Option<Usage> {
     let problem = |message: String| Problem::error(text.span.clone(), message);
     let Some(usage) = Usage::parse(text.value) else {
         let unknown = problem(format!("`if` = \"{}\" is not a condition", text.value));
-        scene.report(unknown.did_you_mean(text.value, Usage::forms().iter().map(String::as_str)));
+        plan_state
+            .report(unknown.did_you_mean(text.value, Usage::forms().iter().map(String::as_str)));
         return None;
     };
     for app in usage
         .apps
         .iter()
-        .filter(|app| !scene.members.apps.contains(*app))
+        .filter(|app| !plan_state.members.apps.contains(*app))
     {
-        let known = scene.members.apps.iter().map(String::as_str);
-        scene.report(problem(format!("unknown application `{app}`")).did_you_mean(app, known));
+        let known = plan_state.members.apps.iter().map(String::as_str);
+        plan_state.report(problem(format!("unknown application `{app}`")).did_you_mean(app, known));
     }
     Some(usage)
 }

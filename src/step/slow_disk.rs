@@ -13,22 +13,22 @@ const RATES: std::ops::RangeInclusive<u64> = 100_000..=200_000_000;
 /// once.
 const PROBE_TIME_MIN: Duration = Duration::from_millis(350);
 
-pub(super) fn read(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Operation> {
+pub(super) fn read(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Operation> {
     for key in ["cpus", "memory"]
         .into_iter()
         .filter(|key| arguments.has(key))
     {
-        scene.error(
+        plan_state.error(
             arguments.key_span(key),
             format!("`{key}` cannot be combined with `disk`"),
             "use two steps",
         );
     }
     let (target, rate) =
-        targets::read(arguments, scene).zip(arguments.byte_rate_or_none("disk"))?;
+        targets::read(arguments, plan_state).zip(arguments.byte_rate_or_none("disk"))?;
     if rate.is_some_and(|rate| !RATES.contains(&rate)) {
         let message = "`disk` must be between \"100 kB/s\" and \"200 MB/s\"";
-        scene.error(
+        plan_state.error(
             arguments.span_of("disk"),
             message,
             "for a disk that does not respond at all, use `pause`",

@@ -1,9 +1,9 @@
 //! `upgrade`: restarts nodes one at a time on another Kafka release, with their data.
 
+use super::plan_state::release;
 use super::prelude::*;
 use super::process::{GRACE, start_as, take_down};
 use super::restart::{DOWN, restarting};
-use super::scene::release;
 use super::wait::{self, CONDITION, WITHIN};
 use super::{node, rolling};
 use crate::cluster::Replacement;
@@ -72,59 +72,59 @@ impl Releases {
     }
 }
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let kafka = release::kafka(arguments);
     let image = release::image(arguments);
     let grace = arguments.duration("grace");
     let down = arguments.duration("down");
     let within = arguments.duration("within");
-    let then = wait::condition("then", arguments, scene);
+    let then = wait::condition("then", arguments, plan_state);
     let listed = arguments.ids_or_all("nodes");
     let release = Release {
         kafka: kafka?,
         image: image.map(str::to_owned),
     };
     let nodes = match listed {
-        Some(ids) => node::listed("nodes", &ids, Scene::node, arguments, scene),
+        Some(ids) => node::listed("nodes", &ids, PlanState::node, arguments, plan_state),
         // "all" completes an upgrade that began with a few nodes.
-        None => all_nodes(scene)
-            .filter(|node| *scene.releases.of(*node) != release)
+        None => all_nodes(plan_state)
+            .filter(|node| *plan_state.releases.of(*node) != release)
             .collect(),
     };
     let unchanged = nodes
         .iter()
-        .find(|node| *scene.releases.of(**node) == release)
+        .find(|node| *plan_state.releases.of(**node) == release)
         .map(|node| format!("node {node}"));
     if let Some(which) = unchanged.or((nodes.is_empty()
-        && scene.layout.is_some()
+        && plan_state.layout.is_some()
         && !arguments.is_list("nodes"))
     .then(|| "every node".into()))
     {
         let message = format!("{which} already runs {release} at this step");
-        scene.error(
+        plan_state.error(
             arguments.span_of("kafka"),
             message,
             "set the initial version in [cluster], such as `kafka = \"3.9\"`",
         );
     }
-    if release.image.is_none() && scene.releases.initial.image.is_some() {
+    if release.image.is_none() && plan_state.releases.initial.image.is_some() {
         let problem = Problem::warning(
             arguments.span.clone(),
             "the upgrade replaces the plan's own image with the default one",
         );
-        scene.report(problem.hint("set `image` here too"));
+        plan_state.report(problem.hint("set `image` here too"));
     }
-    rolling::roll(&nodes, arguments.span_of("nodes"), scene);
-    scene
+    rolling::roll(&nodes, arguments.span_of("nodes"), plan_state);
+    plan_state
         .releases
         .upgraded
         .extend(nodes.iter().map(|node| (*node, release.clone())));
-    if !scene.releases.installed.contains(&release) {
-        scene.releases.installed.push(release.clone());
+    if !plan_state.releases.installed.contains(&release) {
+        plan_state.releases.installed.push(release.clone());
     }
     let nodes: Vec<_> = nodes
         .into_iter()
-        .map(|node| (node, scene.is_broker(node)))
+        .map(|node| (node, plan_state.is_broker(node)))
         .collect();
     Some(operation(
         &nodes,
@@ -134,9 +134,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     ))
 }
 
-fn all_nodes<'s>(scene: &'s Scene<'_>) -> impl Iterator<Item = BrokerId> + 's {
-    let brokers = scene.nodes.brokers();
-    scene
+fn all_nodes<'s>(plan_state: &'s PlanState<'_>) -> impl Iterator<Item = BrokerId> + 's {
+    let brokers = plan_state.nodes.brokers();
+    plan_state
         .layout
         .into_iter()
         .flat_map(Layout::controllers)

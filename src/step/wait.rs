@@ -85,19 +85,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The next step may have to hit an application while it still has the same work.
 const APP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
     let leader = arguments.integer("is").map(|id| {
-        scene.broker(&At {
+        plan_state.broker(&At {
             value: id,
             span: arguments.span_of("is"),
         })
     });
-    let mut until = condition("for", arguments, scene)?;
+    let mut until = condition("for", arguments, plan_state)?;
     let reject = |key, message| {
         arguments
             .has(key)
-            .then(|| scene.error(arguments.key_span(key), message, "remove this key"))
+            .then(|| plan_state.error(arguments.key_span(key), message, "remove this key"))
     };
     if let Condition::LeaderOf { is, .. } = &mut until {
         *is = if let Some(leader) = leader {
@@ -128,11 +128,15 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// A condition or a duration under `key`.
-pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
+pub(super) fn condition(
+    key: &str,
+    fields: &Fields<'_>,
+    plan_state: &PlanState<'_>,
+) -> Option<Condition> {
     let text = fields.text(key)?;
     let require = |is_present: bool, what: &str, hint: &str| {
         if !is_present {
-            scene.error(
+            plan_state.error(
                 text.span.clone(),
                 format!("`{}` requires {what}, but the plan has none", text.value),
                 hint,
@@ -142,7 +146,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     match text.value {
         "isr-full" => return Some(Condition::IsrFull),
         "caught-up" => {
-            scene.require_kraft(
+            plan_state.require_kraft(
                 text.span,
                 "`caught-up`",
                 "there is no metadata log; wait for \"isr-full\"",
@@ -151,7 +155,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
         }
         GROUPS_STABLE => {
             require(
-                !scene.members.groups.is_empty(),
+                !plan_state.members.groups.is_empty(),
                 "a consumer group",
                 "add `[[consumer-groups]]`, or wait for \"clients-recovered\"",
             );
@@ -159,11 +163,11 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
         }
         APPS_RECOVERED | APPS_COMMITTED | APPS_MET => {
             require(
-                !scene.members.apps.is_empty(),
+                !plan_state.members.apps.is_empty(),
                 "an application",
                 "add `[[apps]]`, or wait for \"clients-recovered\"",
             );
-            let apps = scene.members.apps.iter().cloned().collect();
+            let apps = plan_state.members.apps.iter().cloned().collect();
             return Some(match text.value {
                 APPS_RECOVERED => Condition::AppsRecovered(apps),
                 APPS_COMMITTED => Condition::AppsCommitted(apps),
@@ -172,7 +176,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
         }
         CLIENTS_RECOVERED => {
             require(
-                scene.has_producers,
+                plan_state.has_producers,
                 "producers",
                 "add `[[producers]]`, or wait for \"isr-full\"",
             );
@@ -181,7 +185,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
         _ => {}
     }
     if let Some(("leader-of", topic, partition)) = words::call(text.value) {
-        let partition = targets::existing_partition(topic, partition, &text, scene)?;
+        let partition = targets::existing_partition(topic, partition, &text, plan_state)?;
         return Some(Condition::LeaderOf {
             partition,
             is: None,
@@ -197,7 +201,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
             text.value
         ),
     );
-    scene.report(problem.did_you_mean(text.value, CONDITIONS));
+    plan_state.report(problem.did_you_mean(text.value, CONDITIONS));
     None
 }
 

@@ -36,7 +36,7 @@ pub enum Style {
 impl Style {
     /// Chooses the style for an output. `can_redraw` is true for a terminal that supports
     /// redrawing.
-    pub(crate) fn suiting(is_quiet: bool, can_redraw: bool) -> Self {
+    pub(crate) fn for_output(is_quiet: bool, can_redraw: bool) -> Self {
         match (is_quiet, can_redraw) {
             (true, _) => Self::Quiet,
             (false, true) => Self::Bars,
@@ -101,7 +101,7 @@ impl Screen {
     /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if
     /// the style has bars), failures and warnings, but no ordinary lines. Each warning is shown
     /// once across all parts.
-    pub(crate) fn of_a_part(&self) -> Self {
+    pub(crate) fn for_subtask(&self) -> Self {
         Self {
             is_part: true,
             ..self.clone()
@@ -236,7 +236,7 @@ pub(crate) mod tests {
     /// The output of two parts and their parent screen in this style.
     fn drawn(style: Style) -> Vec<String> {
         let (parent, lines) = recorded(style);
-        for part in [parent.of_a_part(), parent.of_a_part()] {
+        for part in [parent.for_subtask(), parent.for_subtask()] {
             part.stage("creating topics");
             part.phase("steady", None);
             part.groups(&[]);
@@ -251,7 +251,7 @@ pub(crate) mod tests {
     #[test]
     fn a_warning_may_repeat_beyond_the_limit() {
         let (parent, lines) = recorded(Style::Lines);
-        let part = parent.of_a_part();
+        let part = parent.for_subtask();
         for _ in 0..2 {
             for number in 0..=SHOWN_WARNINGS_MAX {
                 part.note(Tone::Warning, &format!("warning {number}"));

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail};
 use kafka_chaos::model::{Load, ProducerSpec};
 use kafka_chaos::plan;
 use kafka_chaos::plan::Scenario;
-use kafka_chaos::record::course::{Subject, TopicChange};
+use kafka_chaos::record::steps::{Subject, TopicChange};
 
 use kafka_chaos::plan::units::{self, Rate};
 use toml::{Table, Value};

@@ -10,7 +10,7 @@ use crate::analyze::explanation::phrases::clause;
 use crate::analyze::incident::advice::{Case, Proven};
 use crate::clock::SECOND_US;
 use crate::record::apps::AppSecond;
-use crate::record::course::InternalTopic;
+use crate::record::steps::InternalTopic;
 
 /// A coordinator that moves fails commits for less.
 const FAILING_SECONDS_MIN: i64 = 10;

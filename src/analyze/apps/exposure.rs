@@ -13,10 +13,10 @@ use crate::analyze::findings::Findings;
 use crate::model::suite::{Demand, FAULTS};
 use crate::plan::command::{Origin, origin};
 use crate::record::apps::{WireCounts, is_writer};
-use crate::record::course::Effect;
 use crate::record::event::StepOutcome;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
+use crate::record::steps::Effect;
 
 /// The names are an interface: `run.json` and `scorecard.json` hold them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -46,9 +46,9 @@ use crate::ordering::CollectTree;
 use crate::record::apps::{
     AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, Stall, app_of_reader, owner_of,
 };
-use crate::record::course::{InternalTopic, RunEvent};
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
+use crate::record::steps::{InternalTopic, RunEvent};
 
 /// An application that was served within this time before an incident was exposed to it.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(10);

@@ -3,10 +3,10 @@
 use super::model::App;
 use crate::analyze::Analysis;
 use crate::record::apps::{APP_ENGINE, AppAudit, AppEvent, AppKind, AppSecond, WireCounts};
-use crate::record::course::RunEvent;
 use crate::record::effects::{FlowCounts, FlowOutcome, FlowResult};
 use crate::record::run::GroupInfo;
 use crate::record::sample::{Pair, Sample};
+use crate::record::steps::RunEvent;
 
 /// An application that has written during the warm-up.
 fn started() -> Sample {

@@ -7,11 +7,11 @@ use super::text;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
 use crate::ordering::{CollectTree, Order};
 use crate::record::audit::{LostPlace, LostRecords};
-use crate::record::course::{Effect, RunEvent};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::layer_events::{ControllerChange, PartitionState};
 use crate::record::step::StepLedger;
+use crate::record::steps::{Effect, RunEvent};
 
 /// Only a partition's first elections are kept. With more leader changes than this, no single one
 /// explains a loss.

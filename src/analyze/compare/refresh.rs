@@ -215,7 +215,7 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
 /// the SHA-256 of their plans.
 pub(crate) fn annotate(
     findings: &mut ComparisonFindings,
-    cells: &[VariantRuns],
+    variant_runs: &[VariantRuns],
     schedules: &BTreeMap<String, Schedule>,
 ) {
     let of_runs = |variant: &VariantRuns| {
@@ -226,7 +226,7 @@ pub(crate) fn annotate(
             .map(|run| schedules.get(&run.plan_sha256))
             .collect()
     };
-    let variants: Vec<Vec<Option<&Schedule>>> = cells
+    let variants: Vec<Vec<Option<&Schedule>>> = variant_runs
         .iter()
         .filter(|variant| !variant.is_control)
         .map(of_runs)
@@ -281,16 +281,19 @@ fn long_run_metric(
             ..summary_statistics(rates, unknown, Unit::PerSecond)
         }
     };
-    let cells: Vec<VariantMetric> = variants.iter().map(of_variant).collect();
+    let metrics: Vec<VariantMetric> = variants.iter().map(of_variant).collect();
     let differences = findings
         .variants
         .iter()
-        .zip(&cells)
+        .zip(&metrics)
         .skip(1)
         .map(|(variant, rate)| DifferenceFinding {
             variant: variant.name.clone(),
             basis: findings.basis,
-            difference: rate.median.zip(cells[0].median).map(|(to, from)| to - from),
+            difference: rate
+                .median
+                .zip(metrics[0].median)
+                .map(|(to, from)| to - from),
             interval: None,
             p: None,
             p_adjusted: None,
@@ -310,7 +313,7 @@ fn long_run_metric(
                 metadata.max.age.ms"
             .to_owned(),
         differences: differences.collect(),
-        variants: cells,
+        variants: metrics,
         drift: Vec::new(),
     }
 }

@@ -13,12 +13,12 @@ use crate::kafka::wire::names::api_key;
 use crate::properties::server_config;
 use crate::record::apps::{AppEvent, AppSecond, ConnectionProblem, app_of_reader};
 use crate::record::broker_second::Usage;
-use crate::record::course::RunEvent;
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::evidence::{Stage, one_line};
 use crate::record::files::millis;
 use crate::record::groups::{GroupEvent, ProcessState};
 use crate::record::layer_events::ControllerChange;
+use crate::record::steps::RunEvent;
 
 /// The default of `max.request.size`. More free memory holds any batch.
 const BATCH_BYTES_MAX: u64 = 1 << 20;

@@ -29,9 +29,9 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::ordering::Order;
 use crate::record::apps::StallKind;
 use crate::record::broker_second::Usage;
-use crate::record::course::RunEvent;
 use crate::record::event::TimedEvent;
 use crate::record::evidence::{Evidence, Observation, Signal, Source, Stage, log};
+use crate::record::steps::RunEvent;
 
 /// An incident is compared with this many healthy seconds at most.
 pub(super) const HEALTHY_SECONDS_MAX: usize = 60;

@@ -31,12 +31,12 @@ use crate::judge::cause::Cause;
 use crate::judge::segment::{Why, reason};
 use crate::model::{GroupSpec, Window};
 use crate::ordering::CollectTree;
-use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
 use crate::record::layer_events::Layer;
 use crate::record::step::StepRecord;
+use crate::record::steps::Effect;
 
 /// With a fast baseline, the record or transaction that a fault delays can be this much older than
 /// the fault.

@@ -20,9 +20,9 @@ use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Why};
 use crate::ordering::Order;
 use crate::record::apps::{app_of_reader, owner_of};
-use crate::record::course::Subject;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
+use crate::record::steps::Subject;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;

@@ -6,10 +6,10 @@ use crate::analyze::window::StepWindow;
 use crate::clock::SECOND_US;
 use crate::digits::joined;
 use crate::ids::BrokerId;
-use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::detected::Detected;
 use crate::record::event::RunStarted;
 use crate::record::step::{StepLedger, StepRecord};
+use crate::record::steps::{Effect, NodeEffect, Subject};
 
 /// Node faults of one kind that follow each other within this time are one fault.
 const SIMULTANEOUS_US: i64 = SECOND_US;

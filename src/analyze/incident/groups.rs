@@ -16,7 +16,7 @@ use crate::digits::{counted, grouped, seconds};
 use crate::judge::cause::Cause;
 use crate::model::GroupSpec;
 use crate::ordering::Order;
-use crate::record::course::InternalTopic;
+use crate::record::steps::InternalTopic;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;

@@ -44,9 +44,9 @@ use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, Why};
 use crate::ordering::{CollectTree, Order};
 use crate::record::apps::{StallKind, app_of_reader, owner_of};
-use crate::record::course::{Effect, InternalTopic};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
+use crate::record::steps::{Effect, InternalTopic};
 
 /// A batch that was retried this close to the end of the run was stuck until then.
 const LAST_RETRY_US: i64 = 2_000_000;

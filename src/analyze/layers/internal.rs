@@ -9,8 +9,8 @@ use super::index::Quota;
 use crate::analyze::settings::{MIN_ISR, Settings, property};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Reason, Why, reason};
-use crate::record::course::{InternalTopic, RunEvent};
 use crate::record::layer_events::Layer;
+use crate::record::steps::{InternalTopic, RunEvent};
 
 #[derive(Clone, Copy, Debug)]
 struct IsrSize {

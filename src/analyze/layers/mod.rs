@@ -42,10 +42,10 @@ use crate::analyze::Analysis;
 use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 use crate::ordering::CollectTree;
-use crate::record::course::RunEvent;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::ControllerChange;
 use crate::record::step::StepLedger;
+use crate::record::steps::RunEvent;
 use results::{LayerFinding, ProbeFinding};
 
 /// While records wait, a layer is a bottleneck if it takes longer than this plus

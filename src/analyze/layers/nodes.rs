@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::record::course::NodeEffect;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
+use crate::record::steps::NodeEffect;
 
 /// A started or unpaused node is assumed to have caught up after this time, even without an
 /// unfencing record.

@@ -3,7 +3,6 @@
 
 use super::results::{Bottleneck, LayerFinding};
 use crate::analyze::tests::findings;
-use crate::record::course::{Effect, NodeEffect};
 use crate::record::event::Event;
 use crate::record::layer_events::{BrokerReport, ControllerChange, Layer};
 use crate::record::sample::layers::{
@@ -13,6 +12,7 @@ use crate::record::sample::scenarios::{
     BEFORE, MOVED, STEADY, cluster, detected_kill, killed, propagated,
 };
 use crate::record::sample::{Pair, Sample};
+use crate::record::steps::{Effect, NodeEffect};
 
 fn finding(stream: &Sample, step: u32) -> LayerFinding {
     findings(stream)

@@ -15,10 +15,10 @@ use crate::record::histogram::LatencyHistogram;
 use crate::record::load_test::LoadEvent;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Backlogs(Vec<Course>);
+pub(super) struct Backlogs(Vec<Drain>);
 
 #[derive(Clone, Debug, Default)]
-struct Course {
+struct Drain {
     consumer: String,
     /// The time, and the records that the topics held.
     started: Option<(i64, u64)>,
@@ -42,21 +42,21 @@ impl Backlogs {
             .filter(|consumer| consumer.backlog_records.is_some());
         Self(
             waiting
-                .map(|consumer| Course {
+                .map(|consumer| Drain {
                     consumer: consumer.name.clone(),
-                    ..Course::default()
+                    ..Drain::default()
                 })
                 .collect(),
         )
     }
 
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
-        for course in &mut self.0 {
+        for drain in &mut self.0 {
             match (&timed.event, LoadEvent::of(&timed.event)) {
                 (_, Some(LoadEvent::BacklogStarted { consumer, records }))
-                    if *consumer == course.consumer =>
+                    if *consumer == drain.consumer =>
                 {
-                    course.started = Some((timed.time_us, *records));
+                    drain.started = Some((timed.time_us, *records));
                 }
                 (
                     _,
@@ -65,18 +65,18 @@ impl Backlogs {
                         records,
                         bytes,
                     }),
-                ) if *consumer == course.consumer => {
+                ) if *consumer == drain.consumer => {
                     let drained = |(start_us, _)| Drained {
                         duration_us: timed.time_us - start_us,
                         records: *records,
                         bytes: *bytes,
                     };
-                    course.drained = course.started.map(drained);
+                    drain.drained = drain.started.map(drained);
                 }
                 (Event::Second(second), _)
                     if second.second >= 0 && parts.is_under_load(second.second) =>
                 {
-                    let Some(writes) = course.writes_in(second.second) else {
+                    let Some(writes) = drain.writes_in(second.second) else {
                         continue;
                     };
                     writes.seconds.insert(second.second);
@@ -93,23 +93,23 @@ impl Backlogs {
 
     /// `None` if there is no backlog.
     pub(super) fn are_drained(&self) -> Option<bool> {
-        (!self.0.is_empty()).then(|| self.0.iter().all(|course| course.drained.is_some()))
+        (!self.0.is_empty()).then(|| self.0.iter().all(|drain| drain.drained.is_some()))
     }
 
     pub(super) fn findings(&self) -> Vec<Backlog> {
-        let finding = |course: &Course| Backlog {
-            consumer: course.consumer.clone(),
-            records: course.started.map(|(_, records)| records),
-            start_ms: course.started.map(|(start_us, _)| millis(start_us)),
-            drained: course.drained,
-            producers_before: course.before.effect(),
-            producers_during: course.during.effect(),
+        let finding = |drain: &Drain| Backlog {
+            consumer: drain.consumer.clone(),
+            records: drain.started.map(|(_, records)| records),
+            start_ms: drain.started.map(|(start_us, _)| millis(start_us)),
+            drained: drain.drained,
+            producers_before: drain.before.effect(),
+            producers_during: drain.during.effect(),
         };
         self.0.iter().map(finding).collect()
     }
 }
 
-impl Course {
+impl Drain {
     /// A second that overlaps the drain belongs to it.
     fn writes_in(&mut self, second: i64) -> Option<&mut Writes> {
         match (self.started, self.drained) {

@@ -28,7 +28,7 @@ use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
 use crate::model::{Groups, MetricId, Window};
 use crate::ordering::CollectTree;
-use crate::record::course::Effect;
+use crate::record::steps::Effect;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MetricKey {

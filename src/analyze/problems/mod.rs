@@ -25,7 +25,7 @@ use super::findings::Findings;
 use super::verdict::{APP_EXITED, Class, DAMAGE_EXCEEDED, Reason};
 pub(crate) use crate::model::problem::Kind;
 use crate::ordering::Order;
-use crate::record::course::Watched;
+use crate::record::steps::Watched;
 
 /// What a brief block has of a problem, beside its step.
 pub(crate) const OBSERVATIONS_MAX: usize = 3;

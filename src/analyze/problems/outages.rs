@@ -95,7 +95,7 @@ fn explain(problem: &mut Problem, incident: &Incident) {
             incident
                 .changes
                 .iter()
-                .filter(|change| is_telling(change, incident)),
+                .filter(|change| is_informative(change, incident)),
         );
     }
     // The brokers' own words and settings say more than another view of the client's symptoms.
@@ -125,7 +125,7 @@ fn explain(problem: &mut Problem, incident: &Incident) {
 
 /// That requests stopped is the stall itself, failed records are a problem of their own, and a step
 /// has its obvious effects on processes, nodes and leaders.
-fn is_telling(change: &Change, incident: &Incident) -> bool {
+fn is_informative(change: &Change, incident: &Incident) -> bool {
     match change.kind {
         ChangeKind::Stopped | ChangeKind::Late | ChangeKind::RecordsFailed => false,
         ChangeKind::Exited | ChangeKind::Node | ChangeKind::Leader | ChangeKind::Isr => {

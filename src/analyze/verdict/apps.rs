@@ -6,9 +6,9 @@ use crate::analyze::apps::model::{App, AppExit, OpenTransaction, Timed};
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::{Key, Problem};
 use crate::digits::{counted, seconds};
-use crate::record::course::EndCause;
 use crate::record::effects::CommandKind;
 use crate::record::event::StepOutcome;
+use crate::record::steps::EndCause;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let text = match app.protocol_errors.first() {

@@ -16,11 +16,11 @@ use crate::analyze::problems::Problem;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
 use crate::record::apps::{APP_ENGINE, owner_of};
-use crate::record::course::EndCause;
 use crate::record::effects::CommandKind;
 use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
+use crate::record::steps::EndCause;
 
 pub(crate) const NOT_EXPOSED: ReasonCode = ReasonCode {
     name: "app_not_exposed",

@@ -5,9 +5,9 @@ use super::checks::{APP_CRASHED, APP_EXITED, CHECK_FAILED, FLOW_BROKEN, NAMESPAC
 use super::{CheckSubject, Class, Evidence, Reason};
 use crate::analyze::apps::model::App;
 use crate::analyze::problems::Key;
-use crate::record::course::DeniedRequests;
 use crate::record::effects::{CommandKind, FindingKind};
 use crate::record::files::millis;
+use crate::record::steps::DeniedRequests;
 
 /// A client finishes the requests that are in flight, and its work is counted in whole seconds.
 const SETTLING_MS: i64 = 2_000;
@@ -150,9 +150,9 @@ mod tests {
     use crate::analyze::findings::Verdict;
     use crate::masking::Masked;
     use crate::record::apps::{APP_ENGINE, AppEvent, AppKind, AppSecond, Exit, WireCounts};
-    use crate::record::course::{DeniedRequests, RunEvent};
     use crate::record::effects::{CommandKind, CommandResult};
     use crate::record::sample::Sample;
+    use crate::record::steps::{DeniedRequests, RunEvent};
 
     /// An application that connects, and then writes a record in each of these seconds.
     fn app(working: std::ops::Range<i64>) -> Sample {

@@ -1,6 +1,6 @@
 //! Each rule on a harmed run, and on its healthy twin.
 
-use super::{Class, Reason, ReasonCode, Ruling};
+use super::{Class, Judgement, Reason, ReasonCode};
 use crate::analyze::Analysis;
 use crate::analyze::count::Count;
 use crate::analyze::expect::expected;
@@ -8,11 +8,11 @@ use crate::analyze::findings::Verdict;
 use crate::analyze::problems::Kind;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use crate::record::audit::{AuditCounts, AuditPartition, LostPlace};
-use crate::record::course::RunEvent;
 use crate::record::event::Event;
 use crate::record::groups::{GroupAudit, GroupEvent, TransactionCounts};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::Sample;
+use crate::record::steps::RunEvent;
 
 const PLAN: &str = "name = 'p'\ntopic = [{ name = 'orders', partitions = 1, replication = 1 }]\n";
 const IDEMPOTENT: &str = "producers = [{ name = 'g', topics = ['orders'], rate = '100/s' }]\n";
@@ -431,7 +431,7 @@ fn the_missing_measurements_of_one_application_cast_doubt_only_on_its_own_hang()
         let doubt = reason(doubt, "legacy");
         assert_eq!(doubt.concerns(hanging), expected == Verdict::Unknown);
         assert_eq!(
-            Ruling::of(vec![doubt, reason("not_recovered", hanging)]).verdict,
+            Judgement::of(vec![doubt, reason("not_recovered", hanging)]).verdict,
             expected,
             "{hanging}"
         );

@@ -8,9 +8,9 @@ use crate::analyze::apps::model::App;
 use crate::clock::SECOND_US;
 use crate::digits::listed;
 use crate::record::apps::AppSecond;
-use crate::record::course::Effect;
 use crate::record::event::StepOutcome;
 use crate::record::step::StepRecord;
+use crate::record::steps::Effect;
 
 const APIS_WITH_RECORDS: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
 

@@ -218,7 +218,7 @@ impl Decoder {
             by_client: by == Side::Client,
         });
         if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
-            self.listener.sentinel.recheck();
+            self.listener.detector.recheck();
         }
     }
 

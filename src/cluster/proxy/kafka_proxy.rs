@@ -18,7 +18,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::connection::ThreadState;
 use super::listeners::Listeners;
 use super::peers::Peers;
-use super::sentinel::Sentinel;
+use super::refusal_detector::RefusalDetector;
 use super::{AppSubnet, Issuer, LinkProxy, NameServer, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
@@ -221,7 +221,7 @@ pub(super) struct ProxyState {
     pub(super) view: RefCell<ProxyView>,
     pub(super) connections: Cell<u64>,
     pub(super) peers: Peers,
-    pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<Sentinel>>>,
+    pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<RefusalDetector>>>,
 }
 
 #[derive(Debug)]

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::connection::Connection;
 use super::decoder::Decoder;
 use super::kafka_proxy::ProxyState;
-use super::sentinel::Sentinel;
+use super::refusal_detector::RefusalDetector;
 use super::{
     BACKLOG, DeadAddress, LookupFault, NameServer, RETRY_BACKOFF, bind, listen, silent_port,
 };
@@ -50,7 +50,7 @@ pub(super) struct Listener {
     pub(super) host: Cell<Ipv4Addr>,
     port: u16,
     is_bootstrap: bool,
-    pub(super) sentinel: Rc<Sentinel>,
+    pub(super) detector: Rc<RefusalDetector>,
 }
 
 impl Listeners {
@@ -119,12 +119,12 @@ impl Listeners {
         };
         let host = Cell::new(*address.ip());
         let port = address.port();
-        let sentinel = Rc::clone(
+        let detector = Rc::clone(
             self.shared
                 .sentinels
                 .borrow_mut()
                 .entry(target.clone())
-                .or_insert_with(|| Sentinel::spawn(target.clone())),
+                .or_insert_with(|| RefusalDetector::spawn(target.clone())),
         );
         let listener = Rc::new(Listener {
             owner: Rc::clone(self),
@@ -133,7 +133,7 @@ impl Listeners {
             host,
             port,
             is_bootstrap,
-            sentinel,
+            detector,
         });
         let retired = if is_bootstrap {
             CancellationToken::new()
@@ -243,7 +243,7 @@ impl Listener {
             let closed = &self.owner.shared.faults.closed_listeners;
             closed.fetch_add(1, Ordering::Relaxed);
             sleep(RETRY_BACKOFF).await;
-            self.sentinel.until_refusing(false).await;
+            self.detector.until_refusing(false).await;
             closed.fetch_sub(1, Ordering::Relaxed);
             listening = held.and_then(|socket| {
                 socket
@@ -271,7 +271,7 @@ impl Listener {
                 }
             }
         };
-        tokio::select! { () = self.sentinel.until_refusing(true) => {}, () = accept => {} }
+        tokio::select! { () = self.detector.until_refusing(true) => {}, () = accept => {} }
     }
 
     async fn admits(&self, peer: SocketAddr) -> bool {

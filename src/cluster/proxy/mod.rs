@@ -33,9 +33,9 @@ mod pipe;
 mod private_resolver;
 #[cfg(test)]
 mod proxy_tests;
+mod refusal_detector;
 #[cfg(test)]
 mod security_tests;
-mod sentinel;
 mod subnet;
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::app::App;
 use crate::cluster::proxy::Trigger;
-use crate::engine::witness::Witness;
+use crate::engine::offset_poller::OffsetPoller;
 use crate::ids::{GroupProtocol, TopicName};
 use crate::judge::{Input, Tracker};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};
@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct RuleExecutor {
     pub(super) app: Arc<App>,
     pub(super) rules: Vec<RuleSpec>,
-    pub(super) witness: Witness,
+    pub(super) poller: OffsetPoller,
     pub(super) admin: Admin,
     /// The plan's topics. The lock serializes leader moves.
     pub(super) topics: Mutex<Vec<TopicName>>,
@@ -180,8 +180,8 @@ impl RuleExecutor {
     }
 
     async fn wait_until_stable(&self, stable_for: Duration) {
-        let clock = &self.witness.clock;
-        let began = self.witness.clock.now();
+        let clock = &self.poller.clock;
+        let began = self.poller.clock.now();
         let stable_at = || {
             began
                 .max(self.app.wire.tracker().rebalanced_at(clock.now()))
@@ -206,7 +206,7 @@ impl RuleExecutor {
             return Err(format!("the group {group:?} is not the run's"));
         }
         let (_, coordinator) = self
-            .witness
+            .poller
             .find_coordinator(KeyType::Group, group)
             .await
             .map_err(|error| error.to_string())?;
@@ -248,10 +248,10 @@ impl RuleExecutor {
             .map_err(|error| error.to_string())?;
         loop {
             let views = join_all(
-                self.witness
+                self.poller
                     .brokers
                     .values()
-                    .map(|broker| self.witness.admin.metadata_of(broker, Some(topics))),
+                    .map(|broker| self.poller.admin.metadata_of(broker, Some(topics))),
             )
             .await;
             if views.iter().any(Result::is_ok)

@@ -8,11 +8,11 @@ mod app;
 mod backpressure;
 pub(super) mod output;
 mod outside_state;
+mod polls;
 mod resources;
 pub(super) mod settle;
 mod start;
 mod verifiable;
-mod witness;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -31,9 +31,9 @@ use super::dedicated::TaskThread;
 use super::effects::{self, FlowWorkload};
 use super::launcher::security::{self, ProgramAccess};
 use super::launcher::{self, LaunchEnv};
+use super::offset_poller::OffsetPoller;
 use super::sent_outputs::SentOutputs;
 use super::traffic::{self, Wire};
-use super::witness::Witness;
 use super::workload::{Awaited, Remarks, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::audit::committed::CommittedReader;
@@ -363,7 +363,7 @@ impl Apps<'_> {
         let executor = RuleExecutor {
             app: Arc::clone(&app),
             rules,
-            witness: Witness::new(cluster, clock),
+            poller: OffsetPoller::new(cluster, clock),
             admin: Admin::new(
                 bootstrap(cluster.nodes()),
                 cluster.access().clients.named("chaos-rules"),
@@ -553,7 +553,7 @@ impl Workload for Apps<'_> {
             for index in 0..self.plan.apps.len() {
                 apps.push(self.create(index, context, &output, &thread).await?);
             }
-            let witness = || Witness::new(context.cluster, context.clock);
+            let poller = || OffsetPoller::new(context.cluster, context.clock);
             let brokers = || {
                 context
                     .cluster
@@ -566,7 +566,7 @@ impl Workload for Apps<'_> {
                 .filter_map(|node| node.client_listener.clone())
                 .collect();
             if self.plan.existing.is_none()
-                && let Err(reason) = witness().ready(&members).await
+                && let Err(reason) = poller().ready(&members).await
             {
                 self.warnings
                     .lock()
@@ -576,14 +576,14 @@ impl Workload for Apps<'_> {
                 drop(
                     thread
                         .runtime
-                        .spawn(witness().follow_inputs(broker.id, apps.clone())),
+                        .spawn(poller().follow_inputs(broker.id, apps.clone())),
                 );
             }
             for app in &apps {
                 drop(
                     thread
                         .runtime
-                        .spawn(witness().follow_groups(Arc::clone(app))),
+                        .spawn(poller().follow_groups(Arc::clone(app))),
                 );
             }
             let is_run_without_faults = self.plan.namespace.is_some()

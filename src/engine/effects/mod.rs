@@ -40,9 +40,9 @@ use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
-use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FlowOutcome, FlowResult};
 use crate::record::event::RunStarted;
+use crate::record::steps::RunEvent;
 
 /// The directory of the programs' output, in the run's directory.
 const OUTPUT: &str = "commands";

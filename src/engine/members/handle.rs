@@ -154,7 +154,7 @@ impl GroupHandle for RunningGroups {
                 join_all(self.groups.iter().map(|group| group.stop_all(grace))),
             )
             .await;
-            // The witness reads the last commits.
+            // The poller reads the last commits.
             sleep(drain.min(2 * POLL_INTERVAL)).await;
             self.closed.cancel();
             let _ = (&mut self.reporting).await;

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! member process -> supervisor -> output \
-//! coordinator, leaders -> witness         > tracker -> events, and ranges for the audit
+//! coordinator, leaders -> poller         > tracker -> events, and ranges for the audit
 //! steps -> group -> supervisor           /
 //! ```
 
@@ -12,11 +12,11 @@ mod group;
 mod handle;
 mod output;
 mod partition;
+mod polls;
 mod supervisor;
 #[cfg(test)]
 mod tests;
 mod tracker;
-mod witness;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -28,8 +28,8 @@ use self::group::Group;
 use self::handle::RunningGroups;
 use self::tracker::GroupTracker;
 use super::dedicated::TaskThread;
+use super::offset_poller::{OffsetPoller, POLL_INTERVAL};
 use super::traffic::{self, Wire};
-use super::witness::{POLL_INTERVAL, Witness};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
 use crate::cluster::runtime::Capability;
@@ -156,9 +156,9 @@ impl Workload for Groups<'_> {
                 .iter()
                 .filter(|node| node.client_listener.is_some())
             {
-                thread
-                    .runtime
-                    .spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
+                thread.runtime.spawn(
+                    OffsetPoller::new(cluster, clock).follow_leader(broker.id, groups.clone()),
+                );
             }
             self.formed.get_or_init(|| groups);
             *self.thread.lock() = Some(thread);
@@ -291,7 +291,7 @@ impl Groups<'_> {
                 partition,
             }));
         }
-        let id = Witness::new(cluster, clock)
+        let id = OffsetPoller::new(cluster, clock)
             .establish(&format!("{}{}", self.plan.prefix(), spec.name), &partitions)
             .await;
         let pause_min = self
@@ -318,7 +318,7 @@ impl Groups<'_> {
         });
         thread
             .runtime
-            .spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
+            .spawn(OffsetPoller::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
         // A member that cannot start is reported as a failure.
         for member in 0..spec.count {
             drop(Arc::clone(&group).act(member, Act::Start));

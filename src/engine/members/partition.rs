@@ -3,7 +3,7 @@
 
 use crate::audit::consumed::ProcessedRange;
 use crate::clock::Moment;
-use crate::engine::witness::{Ends, POLL_INTERVAL, STALE_AFTER};
+use crate::engine::offset_poller::{Ends, POLL_INTERVAL, STALE_AFTER};
 use crate::ids::TopicPartition;
 use crate::record::groups::Pause;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::output::OutputParser;
 use super::tracker::GroupTracker;
 use crate::clock::Moment;
-use crate::engine::witness::Ends;
+use crate::engine::offset_poller::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::member::protocol::{Consumed, MemberEvent};

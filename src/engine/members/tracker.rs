@@ -10,7 +10,7 @@ use super::partition::{Partition, Silence};
 use crate::audit::consumed::{GroupHistory, PartitionHistory, ProcessedRange};
 use crate::clock::Moment;
 use crate::engine::evidence::of_warnings;
-use crate::engine::witness::{Ends, STALE_AFTER};
+use crate::engine::offset_poller::{Ends, STALE_AFTER};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, GroupView};
 use crate::member::protocol::{Consumed, MemberEvent};

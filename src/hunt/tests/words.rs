@@ -1,13 +1,13 @@
 //! A summary claims only what the trials have shown.
 
 use super::*;
-use crate::hunt::outcome::Nature;
+use crate::hunt::outcome::Classification;
 
-/// Every symptom has this nature, and follows an error of this API.
-fn hunt_of(bug: Bug<'_>, nature: Nature, api: Option<&str>) -> Summary {
+/// Every symptom has this classification, and follows an error of this API.
+fn hunt_of(bug: Bug<'_>, classification: Classification, api: Option<&str>) -> Summary {
     hunt_changing(10 * TEN_MINUTES, bug, |_, outcome| {
         for symptom in &mut outcome.symptoms {
-            symptom.nature = nature;
+            symptom.classification = classification;
             symptom.failed_api = api.map(str::to_owned);
         }
     })
@@ -109,7 +109,7 @@ fn crashes_after_one_failed_api_are_one_finding_and_no_note() {
             .iter()
             .find_map(|words| on(words, SymptomKind::Crash)(trial, fault))
     };
-    let summary = hunt_of(&bug, Nature::Unknown, Some("OffsetCommit"));
+    let summary = hunt_of(&bug, Classification::Unknown, Some("OffsetCommit"));
     assert_eq!(
         (
             summary.findings.len(),
@@ -124,7 +124,7 @@ fn crashes_after_one_failed_api_are_one_finding_and_no_note() {
 fn a_refused_static_member_is_a_note_and_a_runtime_error_is_never_by_design() {
     let refused = hunt_of(
         &on("is killed", SymptomKind::Crash),
-        Nature::InstanceIdRefused,
+        Classification::InstanceIdRefused,
         None,
     );
     assert_eq!((refused.verdict, refused.remarks.len()), (Verdict::Pass, 1));
@@ -135,15 +135,24 @@ fn a_refused_static_member_is_a_note_and_a_runtime_error_is_never_by_design() {
     );
     let fatal = on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash);
     assert_eq!(
-        [Nature::Unknown, Nature::RuntimeError].map(|nature| hunt_of(&fatal, nature, None).verdict),
+        [Classification::Unknown, Classification::RuntimeError].map(|classification| hunt_of(
+            &fatal,
+            classification,
+            None
+        )
+        .verdict),
         [Verdict::Pass, Verdict::Fail]
     );
 }
 
 #[test]
 fn load_that_every_fault_causes_does_not_use_up_the_search() {
-    let healthy = hunt_of(&|_, _| None, Nature::Load, None);
-    let loading = hunt_of(&|_, _| Some(SymptomKind::ClientBug), Nature::Load, None);
+    let healthy = hunt_of(&|_, _| None, Classification::Load, None);
+    let loading = hunt_of(
+        &|_, _| Some(SymptomKind::ClientBug),
+        Classification::Load,
+        None,
+    );
     assert_eq!((loading.findings.len(), loading.faults_left), (1, 0));
     assert!(
         loading.trials < healthy.trials + 30,
@@ -221,7 +230,7 @@ fn one_symptom_in_the_overlaps_of_one_failing_api_is_one_finding() {
             .filter(|outage| outage.api == "OffsetCommit")
             .and(Some(SymptomKind::ClientBug))
     };
-    let summary = hunt_of(&bug, Nature::Unknown, None);
+    let summary = hunt_of(&bug, Classification::Unknown, None);
     assert_eq!(
         summary.findings.len(),
         1,

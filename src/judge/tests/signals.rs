@@ -4,8 +4,8 @@ use super::*;
 use crate::ids::AccessEvent;
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Handshake;
-use crate::record::course::RunEvent;
 use crate::record::evidence::{Observation, Signal, Source, Stage};
+use crate::record::steps::RunEvent;
 
 impl Script {
     /// The observations up to this time, apart from responses: the signal, broker, count, longest

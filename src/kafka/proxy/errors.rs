@@ -54,7 +54,7 @@ impl BrokerError {
     }
 
     /// Its cause, such as an election or a coordinator that is loading, outlasts one request.
-    pub(crate) fn duration(&self) -> bool {
+    pub(crate) fn outlasts_request(&self) -> bool {
         matches!(self.reaction, Retry | Refresh | FindCoordinator)
     }
 }

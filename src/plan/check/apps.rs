@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::ordering::CollectTree;
 use crate::plan::Scenario;
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// The command under this key, with the table's `env` and `directory`.
 pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
@@ -86,7 +86,11 @@ fn allowed_addresses(fields: &Fields<'_>) -> Vec<AllowedAddress> {
     addresses
 }
 
-pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_>) -> AppSpec {
+pub(super) fn read(
+    fields: &Fields<'_>,
+    names: &mut GroupNames,
+    plan_state: &PlanState<'_>,
+) -> AppSpec {
     let image = fields.text("image");
     if !["command", "image", "compose"]
         .iter()
@@ -96,7 +100,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
             fields.span.clone(),
             "[[apps]] requires `command` or `image`",
         );
-        scene.report(
+        plan_state.report(
             problem
                 .hint(
                     "for example `command = [\"python\", \"service.py\"]`; `compose` names a \
@@ -115,7 +119,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         .as_ref()
         .filter(|image| !is_reference(image.value) || image.value.contains(".."))
     {
-        scene.report(
+        plan_state.report(
             Problem::error(image.span.clone(), "`image` is not an image reference")
                 .hint("for example `image = \"service:1.4\"`"),
         );
@@ -132,7 +136,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
     let ignored_topics = fields.texts("ignore-topics").unwrap_or_default();
     let ignored_topics = ignored_topics.iter();
     AppSpec {
-        name: names.read(fields, scene),
+        name: names.read(fields, plan_state),
         count,
         program: program(fields, "command"),
         image: image.map(|image| image.value.to_owned()),
@@ -287,7 +291,7 @@ pub(super) fn observed(producers: &[Fields<'_>], groups: &[Fields<'_>]) -> Vec<S
 pub(super) fn access<'a, 'p: 'a>(
     apps: &[Fields<'p>],
     groups: impl Iterator<Item = &'a Fields<'p>>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> BTreeMap<String, ClientAccess> {
     let mut all = BTreeMap::new();
     let mut add = |fields: &Fields<'_>, access| {
@@ -320,7 +324,7 @@ pub(super) fn access<'a, 'p: 'a>(
             },
         );
     }
-    let (has_generated_certificate, has_sasl) = scene
+    let (has_generated_certificate, has_sasl) = plan_state
         .security
         .as_ref()
         .map(|of| (of.tls, of.login.is_some()))

@@ -6,14 +6,14 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
 use crate::model::BootstrapServer;
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// Reads the list. Its addresses must be on loopback, unless it names no broker and
 /// `allows_remote`.
 pub(super) fn read(
     fields: &Fields<'_>,
     allows_remote: bool,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Vec<BootstrapServer>> {
     let texts = fields.texts("bootstrap")?;
     if texts.is_empty() {
@@ -30,14 +30,18 @@ pub(super) fn read(
     Some(
         texts
             .into_iter()
-            .filter_map(|text| entry(text, allows_remote, scene))
+            .filter_map(|text| entry(text, allows_remote, plan_state))
             .collect(),
     )
 }
 
-fn entry(text: At<&str>, allows_remote: bool, scene: &Scene<'_>) -> Option<BootstrapServer> {
+fn entry(
+    text: At<&str>,
+    allows_remote: bool,
+    plan_state: &PlanState<'_>,
+) -> Option<BootstrapServer> {
     if let Some(broker) = BootstrapServer::broker_in(text.value) {
-        return scene
+        return plan_state
             .broker(&At {
                 value: broker.into(),
                 span: text.span,
@@ -58,7 +62,8 @@ fn entry(text: At<&str>, allows_remote: bool, scene: &Scene<'_>) -> Option<Boots
              \"broker(1)\"",
         ),
     };
-    scene.report(Problem::error(text.span, format!("\"{}\" {message}", text.value)).hint(hint));
+    plan_state
+        .report(Problem::error(text.span, format!("\"{}\" {message}", text.value)).hint(hint));
     None
 }
 

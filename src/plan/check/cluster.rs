@@ -10,7 +10,7 @@ use crate::model::secret::holds_secret;
 use crate::model::units::show_size;
 use crate::model::{ClusterConfig, Layout, NetworkMode, SmallDisk};
 use crate::properties::{self, Context, Files, Scope};
-use crate::step::scene::release::{image, kafka};
+use crate::step::plan_state::release::{image, kafka};
 
 use super::security;
 use crate::grammar::words;

@@ -11,7 +11,7 @@ use crate::model::{ConsumerEngine, ConsumerSpec, EngineKind, ProducerSpec};
 use crate::ordering::{CollectTree, Tree};
 use crate::plan::Scenario;
 use crate::properties::{self, Files, Scope, consumer_config, unsupported};
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// Each native client has a connection to every broker.
 const CLIENTS_MAX: u32 = 10_000;
@@ -21,18 +21,18 @@ const JAVA_CLIENTS_MAX: u32 = 500;
 pub(super) fn read(
     sections: &[Fields<'_>],
     names: &mut GroupNames,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Vec<ConsumerSpec> {
     let group = |fields: &Fields<'_>| {
         ConsumerSpec::new(
-            names.read(fields, scene),
-            [topics(fields, scene), existing_topics(fields)].concat(),
+            names.read(fields, plan_state),
+            [topics(fields, plan_state), existing_topics(fields)].concat(),
         )
     };
     sections.iter().map(group).collect()
 }
 
-pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
+pub(super) fn topics(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Vec<TopicName> {
     let names = fields.texts("topics").unwrap_or_default();
     if names.is_empty() && fields.is_list("topics") {
         fields.reject(
@@ -43,7 +43,7 @@ pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     }
     names
         .iter()
-        .flat_map(|name| scene.topics_named(name))
+        .flat_map(|name| plan_state.topics_named(name))
         .map(|name| TopicName::from(name.as_str()))
         .collect()
 }

@@ -10,7 +10,7 @@ use crate::model::{
 use super::expect_windows::PlanWindows;
 use crate::grammar::words;
 use crate::plan::guesses;
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// The names of the plan's groups. A list is `None` if one of its names is invalid, which
 /// suppresses "unknown group" errors.
@@ -31,18 +31,18 @@ pub(super) fn read(
     groups: GroupLists<'_>,
     steps: Option<&[TimedStep]>,
     audit: AuditSpec,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Vec<Expectation> {
     let windows = PlanWindows::of(steps);
     let mut expectations = Vec::new();
     for fields in sections {
-        let metric = metric(fields, audit, scene);
-        let group = group(fields, metric, groups, scene);
-        let window = windows.read(fields, metric, scene);
-        let except = windows.read_exceptions(fields, metric, window.as_ref(), scene);
+        let metric = metric(fields, audit, plan_state);
+        let group = group(fields, metric, groups, plan_state);
+        let window = windows.read(fields, metric, plan_state);
+        let except = windows.read_exceptions(fields, metric, window.as_ref(), plan_state);
         let comparison = fields
             .text("is")
-            .and_then(|text| comparison(&text, metric, scene));
+            .and_then(|text| comparison(&text, metric, plan_state));
         if let (Some(metric), Some(window), Some((comparison, value))) =
             (metric, window, comparison)
         {
@@ -54,7 +54,7 @@ pub(super) fn read(
                 except,
                 comparison,
                 value,
-                line: scene.line(&fields.span),
+                line: plan_state.line(&fields.span),
             });
         }
     }
@@ -65,7 +65,7 @@ pub(super) fn read(
 pub(super) fn abort_condition(
     fields: &Fields<'_>,
     groups: GroupLists<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Expectation> {
     let metric = metric(
         fields,
@@ -73,7 +73,7 @@ pub(super) fn abort_condition(
             is_on: true,
             within: std::time::Duration::ZERO,
         },
-        scene,
+        plan_state,
     );
     if let Some(metric) = metric.filter(|metric| {
         needs_audit(*metric) || matches!(metric, MetricId::OutageHang | MetricId::Flow(_))
@@ -82,12 +82,12 @@ pub(super) fn abort_condition(
             fields.span_of("metric"),
             format!("`{}` is known only at the end of a run", metric.name()),
         );
-        scene.report(problem.hint(
+        plan_state.report(problem.hint(
             "use a live metric, such as `outage.max` or `records.failed`, or move it to [[expect]]",
         ));
     }
-    let group = group(fields, metric, groups, scene);
-    let (comparison, value) = comparison(&fields.text("is")?, metric, scene)?;
+    let group = group(fields, metric, groups, plan_state);
+    let (comparison, value) = comparison(&fields.text("is")?, metric, plan_state)?;
     let metric = metric?;
     let window = if metric.info().windows.know(&Window::Run) {
         Window::Run
@@ -101,7 +101,7 @@ pub(super) fn abort_condition(
         except: Vec::new(),
         comparison,
         value,
-        line: scene.line(&fields.span),
+        line: plan_state.line(&fields.span),
     })
 }
 
@@ -109,13 +109,13 @@ fn group(
     fields: &Fields<'_>,
     metric: Option<MetricId>,
     groups: GroupLists<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<String> {
     let group = fields.text("group");
     if let Some(metric) = metric.filter(|metric| matches!(metric, MetricId::Group(_))) {
-        check_subject(fields, metric, groups, scene);
+        check_subject(fields, metric, groups, plan_state);
     } else if let Some(group) = &group {
-        check_group(group, metric, groups, scene);
+        check_group(group, metric, groups, plan_state);
     }
     group.map(|group| group.value.to_owned())
 }
@@ -125,7 +125,7 @@ fn needs_audit(metric: MetricId) -> bool {
         || matches!(metric, MetricId::Group(metric) if metric.needs_audit())
 }
 
-fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<MetricId> {
+fn metric(fields: &Fields<'_>, audit: AuditSpec, plan_state: &PlanState<'_>) -> Option<MetricId> {
     let text = fields.text("metric")?;
     let found = MetricId::find(text.value);
     if found.is_none() {
@@ -133,14 +133,14 @@ fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Me
             text.span.clone(),
             format!("unknown metric `{}`", text.value),
         );
-        scene.report(guesses::metrics::with_hint(problem, text.value));
+        plan_state.report(guesses::metrics::with_hint(problem, text.value));
     }
     if found.is_some_and(needs_audit) && !audit.is_on {
         let problem = Problem::error(
             text.span,
             format!("`{}` requires the audit, which is disabled", text.value),
         );
-        scene.report(problem.hint("remove `read = \"none\"` from [audit]"));
+        plan_state.report(problem.hint("remove `read = \"none\"` from [audit]"));
     }
     found
 }
@@ -149,7 +149,7 @@ fn check_group(
     group: &At<&str>,
     metric: Option<MetricId>,
     groups: GroupLists<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) {
     let kind = metric.map_or(Groups::Producers, |metric| metric.info().groups);
     let (Some(producers), Some(all)) = (groups.producers, groups.all) else {
@@ -162,7 +162,7 @@ fn check_group(
                 group.span.clone(),
                 format!("`{name}` is not measured per group"),
             );
-            return scene
+            return plan_state
                 .report(problem.hint(
                     "remove `group`; this metric covers the whole cluster or load generator",
                 ));
@@ -186,7 +186,7 @@ fn check_group(
             group.span.clone(),
             format!("unknown {noun} `{}`", group.value),
         );
-        scene.report(problem.did_you_mean(group.value, known));
+        plan_state.report(problem.did_you_mean(group.value, known));
     }
 }
 
@@ -194,14 +194,14 @@ fn check_group(
 fn comparison(
     text: &At<&str>,
     metric: Option<MetricId>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<(crate::model::Comparison, f64)> {
     let Some((comparison, bound)) = words::comparison(text.value) else {
         let problem = Problem::error(
             text.span.clone(),
             format!("`is` = \"{}\" is not a valid comparison", text.value),
         );
-        scene.report(
+        plan_state.report(
             problem.hint("use ==, !=, <, <=, > or >= followed by a value, such as \"== 0\""),
         );
         return None;
@@ -225,7 +225,7 @@ fn comparison(
             text.span.clone(),
             format!("\"{bound}\" is not a valid value for this metric"),
         );
-        scene.report(problem.hint(match unit {
+        plan_state.report(problem.hint(match unit {
             Some(Unit::Ms) => "use a duration, such as \"<= 15s\", or a number of milliseconds",
             Some(Unit::Bytes) => "use a size, such as \"<= 1 MiB\", or a number of bytes",
             Some(Unit::Percent) => "use a percentage without the % sign, such as \"<= 50\"",
@@ -236,7 +236,12 @@ fn comparison(
 }
 
 /// A metric of consumer groups or transactions needs a group that can have it.
-fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, scene: &Scene<'_>) {
+fn check_subject(
+    fields: &Fields<'_>,
+    metric: MetricId,
+    lists: GroupLists<'_>,
+    plan_state: &PlanState<'_>,
+) {
     let needs_output = matches!(
         metric,
         MetricId::Group(GroupMetric::OutputDuplicated | GroupMetric::OutputLost)
@@ -274,7 +279,7 @@ fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, s
         .text("group")
         .filter(|group| !known.contains(&group.value))
     {
-        scene.report(
+        plan_state.report(
             Problem::error(group.span, format!("`{}` is not a {noun}", group.value))
                 .did_you_mean(group.value, known),
         );

@@ -7,10 +7,10 @@ use crate::fault::operation::TimedStep;
 use crate::grammar::problem::{Problem, list};
 use crate::grammar::raw::{At, Fields};
 use crate::model::{MetricId, Window, Windows};
-use crate::record::course::Effect;
+use crate::record::steps::Effect;
 
 use super::extent::{Extent, StepParts};
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 pub(super) struct PlanWindows<'a> {
     /// `None` if a step is invalid, in which case windows are not checked against the steps.
@@ -34,14 +34,14 @@ impl<'a> PlanWindows<'a> {
         &self,
         fields: &Fields<'_>,
         metric: Option<MetricId>,
-        scene: &Scene<'_>,
+        plan_state: &PlanState<'_>,
     ) -> Option<Window> {
         let Some(text) = fields.text("window") else {
             return metric
                 .filter(|_| !fields.has("window"))
                 .and_then(|metric| self.default_window(fields, metric));
         };
-        let window = self.known(&text, scene)?;
+        let window = self.known(&text, plan_state)?;
         let Some(metric) = metric.filter(|metric| !metric.info().windows.know(&window)) else {
             return Some(window);
         };
@@ -49,7 +49,7 @@ impl<'a> PlanWindows<'a> {
             text.span,
             format!("`{}` is not measured over `{window}`", metric.name()),
         );
-        scene.report(problem.hint(window_hint(metric.info().windows)));
+        plan_state.report(problem.hint(window_hint(metric.info().windows)));
         None
     }
 
@@ -77,11 +77,11 @@ impl<'a> PlanWindows<'a> {
         fields: &Fields<'_>,
         metric: Option<MetricId>,
         from: Option<&Window>,
-        scene: &Scene<'_>,
+        plan_state: &PlanState<'_>,
     ) -> Vec<Window> {
         let texts = fields.texts("except").unwrap_or_default();
         let exception = |text: &At<&str>| {
-            let window = self.known(text, scene)?;
+            let window = self.known(text, plan_state)?;
             let Some(metric) =
                 metric.filter(|metric| !metric.info().windows.can_leave_out(&window))
             else {
@@ -91,7 +91,7 @@ impl<'a> PlanWindows<'a> {
                 text.span.clone(),
                 format!("`{}` does not support excluding `{window}`", metric.name()),
             );
-            scene.report(problem.hint(except_hint(metric.info().windows)));
+            plan_state.report(problem.hint(except_hint(metric.info().windows)));
             None
         };
         let windows: Vec<Window> = texts.iter().filter_map(exception).collect();
@@ -100,7 +100,7 @@ impl<'a> PlanWindows<'a> {
             && !windows.is_empty()
             && windows.len() == texts.len()
         {
-            self.check_exceptions(&texts, &windows, (metric, from), scene);
+            self.check_exceptions(&texts, &windows, (metric, from), plan_state);
         }
         windows
     }
@@ -111,7 +111,7 @@ impl<'a> PlanWindows<'a> {
         texts: &[At<&str>],
         windows: &[Window],
         (metric, from): (MetricId, &Window),
-        scene: &Scene<'_>,
+        plan_state: &PlanState<'_>,
     ) {
         let outer = self.parts.extent(from);
         let mut excluded = Extent::default();
@@ -125,7 +125,8 @@ impl<'a> PlanWindows<'a> {
                     text.span.clone(),
                     format!("`{window}` is not part of `{from}`, so excluding it has no effect"),
                 );
-                scene.report(problem.hint("remove it from `except`, or choose another `window`"));
+                plan_state
+                    .report(problem.hint("remove it from `except`, or choose another `window`"));
             }
             excluded.extend(extent);
         }
@@ -137,14 +138,14 @@ impl<'a> PlanWindows<'a> {
                 "excluding {} leaves the window `{from}` empty",
                 names.join(", ")
             );
-            scene.report(
+            plan_state.report(
                 Problem::error(last.span.clone(), message).hint(except_hint(metric.info().windows)),
             );
         }
     }
 
     /// The window, if the plan has it.
-    fn known(&self, text: &At<&str>, scene: &Scene<'_>) -> Option<Window> {
+    fn known(&self, text: &At<&str>, plan_state: &PlanState<'_>) -> Option<Window> {
         let window = Window::read(text.value);
         let Some(steps) = self.steps else {
             return Some(window);
@@ -179,7 +180,7 @@ impl<'a> PlanWindows<'a> {
             }
             _ => Ok(()),
         };
-        found.map_err(|problem| scene.report(problem)).ok()?;
+        found.map_err(|problem| plan_state.report(problem)).ok()?;
         Some(window)
     }
 }

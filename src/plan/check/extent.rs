@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use crate::fault::operation::{Operation, TimedStep, Work};
 use crate::model::Window;
 use crate::ordering::CollectTree;
-use crate::record::course::Effect;
+use crate::record::steps::Effect;
 
 /// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's
 /// whole duration.

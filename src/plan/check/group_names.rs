@@ -6,7 +6,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 
 use crate::grammar::words;
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupNames {
@@ -18,10 +18,10 @@ pub(super) struct GroupNames {
 impl GroupNames {
     /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing
     /// or invalid.
-    pub(super) fn read(&mut self, fields: &Fields<'_>, scene: &Scene<'_>) -> String {
+    pub(super) fn read(&mut self, fields: &Fields<'_>, plan_state: &PlanState<'_>) -> String {
         let name = fields
             .text("name")
-            .and_then(|name| words::name(&name, "name", scene.problems));
+            .and_then(|name| words::name(&name, "name", plan_state.problems));
         let Some(name) = name else {
             self.has_invalid = true;
             return String::new();
@@ -31,7 +31,7 @@ impl GroupNames {
                 fields.span_of("name"),
                 format!("group `{name}` already exists"),
             );
-            scene.report(
+            plan_state.report(
                 problem
                     .label("duplicate name")
                     .hint("give each group a unique name, because client IDs are derived from it"),

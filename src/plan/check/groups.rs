@@ -11,7 +11,7 @@ use crate::ids::TopicName;
 use crate::model::{ClusterConfig, Commit, EngineKind, GroupSpec, ProducerSpec, TransactionSpec};
 use crate::plan::sections::TRANSACTION;
 use crate::properties::{self, Context, Scope, consumer_config};
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// Each transactional producer has a thread that ends its transactions.
 const TRANSACTIONAL_PRODUCERS_MAX: u32 = 200;
@@ -24,7 +24,7 @@ pub(super) fn read(
     names: &mut GroupNames,
     cluster: &ClusterConfig,
     context: Context<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> GroupSpec {
     let implied = if fields.has("transaction") {
         Commit::Transaction
@@ -40,19 +40,19 @@ pub(super) fn read(
         .and_then(EngineKind::of_name)
         .unwrap_or(EngineKind::Librdkafka);
     let properties = properties::of_client(fields, Scope::Consumer(engine), context);
-    let mut topics = super::consumers::topics(fields, scene);
+    let mut topics = super::consumers::topics(fields, plan_state);
     topics.sort();
     topics.dedup();
     let group = GroupSpec {
-        name: names.read(fields, scene),
+        name: names.read(fields, plan_state),
         count: fields.integer("count").map_or(1, |count| count as u32),
         engine,
         config: properties::values(&properties),
         process: fields.duration("process").unwrap_or_default(),
         on_assign: fields.duration("on-assign").unwrap_or_default(),
-        output: output(fields, &topics, scene),
+        output: output(fields, &topics, plan_state),
         transaction: (commit == Commit::Transaction).then(|| transaction(fields, cluster)),
-        bootstrap: super::bootstrap::read(fields, false, scene),
+        bootstrap: super::bootstrap::read(fields, false, plan_state),
         topics,
         commit,
     };
@@ -65,7 +65,7 @@ pub(super) fn read(
             })
     };
     for rejection in consumer_config::validate(&group, &cluster.kafka, &cluster.config) {
-        scene.report(
+        plan_state.report(
             Problem::error(span_of(&rejection.key), rejection.message).hint(rejection.hint),
         );
     }
@@ -81,15 +81,15 @@ pub(super) fn read(
             span_of("client.rack"),
             format!("no broker is in rack `{rack}`, so the group fetches from leaders"),
         );
-        scene.report(problem.hint("list it in [cluster] `racks`"));
+        plan_state.report(problem.hint("list it in [cluster] `racks`"));
     }
     if group.uses_consumer_protocol()
         && group.property("group.instance.id").is_some()
-        && scene.members.killed.contains(&group.name)
+        && plan_state.members.killed.contains(&group.name)
     {
         let message = "with the consumer protocol, a killed static member crashes if it returns \
                        before its session expires";
-        scene.report(
+        plan_state.report(
             Problem::warning(span_of("group.instance.id"), message)
                 .hint("use `stop`, or wait for \"groups-stable\" before `start`"),
         );
@@ -99,7 +99,7 @@ pub(super) fn read(
             fields.span_of("commit"),
             "a transactional group requires `output`",
         );
-        scene.report(
+        plan_state.report(
             problem.hint("name the topic that it writes to, such as `output = \"invoices\"`"),
         );
     }
@@ -108,14 +108,18 @@ pub(super) fn read(
             fields.key_span("transaction"),
             format!("`commit = \"{}\"` uses no transactions", commit.name()),
         );
-        scene.report(problem.hint("remove `transaction` or `commit`"));
+        plan_state.report(problem.hint("remove `transaction` or `commit`"));
     }
     group
 }
 
-fn output(fields: &Fields<'_>, inputs: &[TopicName], scene: &Scene<'_>) -> Option<TopicName> {
+fn output(
+    fields: &Fields<'_>,
+    inputs: &[TopicName],
+    plan_state: &PlanState<'_>,
+) -> Option<TopicName> {
     let name = fields.text("output")?;
-    if scene
+    if plan_state
         .topics_named(&name)
         .iter()
         .any(|topic| topic != name.value)
@@ -125,7 +129,7 @@ fn output(fields: &Fields<'_>, inputs: &[TopicName], scene: &Scene<'_>) -> Optio
             name.span,
             "`output` must be a single topic that the group does not read",
         );
-        scene.report(problem.hint("add a `[[topic]]` for the output"));
+        plan_state.report(problem.hint("add a `[[topic]]` for the output"));
     }
     Some(name.value.into())
 }

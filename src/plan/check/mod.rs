@@ -42,7 +42,7 @@ use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
 use crate::model::{AuditSpec, EngineKind, ExistingSpec, Phases, PlanSource};
 use crate::properties::{self, Scope};
-use crate::step::scene::{Scene, members, nodes, topics};
+use crate::step::plan_state::{PlanState, members, nodes, topics};
 use crate::step::{self, sequence};
 
 /// The shortest gap between acknowledgements that a run records. A test keeps it equal to
@@ -92,36 +92,36 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     {
         root.require("producers");
     }
-    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
-    scene.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
+    let mut plan_state = PlanState::new(root.problems, &source.text, layout, &cluster.spec);
+    plan_state.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
     if let Some(ExistingSpec {
         brokers,
         controllers,
         ..
     }) = existing.clone()
     {
-        scene.nodes =
+        plan_state.nodes =
             nodes::NodeStates::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
     }
-    scene.has_pods = node_map.pods.is_some();
-    let topics = topics::read(&root.tables("topic"), &mut scene);
-    scene.topics.complete &= root.has("topic") == root.is_list("topic");
+    plan_state.has_pods = node_map.pods.is_some();
+    let topics = topics::read(&root.tables("topic"), &mut plan_state);
+    plan_state.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");
-    scene.members = members::MemberStates::of(&group_fields, &producer_fields, &app_fields);
+    plan_state.members = members::MemberStates::of(&group_fields, &producer_fields, &app_fields);
     let mut observed = apps::observed(&producer_fields, &group_fields);
-    scene.proxied = app_fields
+    plan_state.proxied = app_fields
         .iter()
         .filter_map(|fields| Some(fields.text("name")?.value.to_owned()))
         .chain(observed.clone())
         .collect();
-    scene.access = apps::access(
+    plan_state.access = apps::access(
         &app_fields,
         producer_fields.iter().chain(&group_fields),
-        &scene,
+        &plan_state,
     );
     let step_fields = root.tables("step");
-    let steps = sequence::read(&step_fields, &mut scene);
-    step::link::replication::check_steps(&steps, root.key_span("step"), &scene);
+    let steps = sequence::read(&step_fields, &mut plan_state);
+    step::link::replication::check_steps(&steps, root.key_span("step"), &plan_state);
     for need in operation::flatten(&steps)
         .iter()
         .filter_map(|step| step.operation.needs)
@@ -131,7 +131,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     cluster
         .spec
         .upgrades
-        .extend(scene.releases.installed.clone());
+        .extend(plan_state.releases.installed.clone());
     // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context {
@@ -139,13 +139,13 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         kafka: &cluster.spec.kafka,
         security: cluster.spec.security.as_ref(),
     };
-    let (mut producers, mut group_names) = producers::read(&producer_fields, context, &scene);
+    let (mut producers, mut group_names) = producers::read(&producer_fields, context, &plan_state);
     let apps: Vec<_> = app_fields
         .iter()
-        .map(|fields| apps::read(fields, &mut group_names, &scene))
+        .map(|fields| apps::read(fields, &mut group_names, &plan_state))
         .collect();
     apps::check_ports(&apps, &app_fields);
-    let rules = rules::read(&root.tables("rule"), &apps, &scene);
+    let rules = rules::read(&root.tables("rule"), &apps, &plan_state);
     // On an existing cluster, only the run's own prefix proves that its topics are its own.
     let namespace = rules::namespace(root).map(|own| {
         existing
@@ -163,11 +163,11 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
     let mut all_names = group_names.clone();
     let requester_fields = root.tables("requesters");
-    let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
-    let consumers = consumers::read(&consumer_fields, &mut all_names, &scene);
+    let requesters = requesters::read(&requester_fields, &mut all_names, &plan_state);
+    let consumers = consumers::read(&consumer_fields, &mut all_names, &plan_state);
     if existing.is_some() {
         let is_affected = |group: &str| {
-            scene.client_links.affects(group) && !observed.iter().any(|name| name == group)
+            plan_state.client_links.affects(group) && !observed.iter().any(|name| name == group)
         };
         observed.extend(existing::linked_groups(
             [&producer_fields, &group_fields],
@@ -177,7 +177,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     }
     let groups: Vec<_> = group_fields
         .iter()
-        .map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene))
+        .map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &plan_state))
         .collect();
     for (group, fields) in producers.iter_mut().zip(&producer_fields) {
         group.transaction = groups::producer_transaction(group, fields, &cluster.spec);
@@ -188,7 +188,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
             .filter(|group| group.transaction.is_some())
             .map(|group| group.name.clone()),
     );
-    step::link::clients::check_groups(&mut scene, all_names.all());
+    step::link::clients::check_groups(&mut plan_state, all_names.all());
     let consumer_names: Vec<String> = consumers
         .iter()
         .map(|consumer| &consumer.name)
@@ -209,12 +209,12 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         lists,
         all_read.then_some(&steps),
         audit,
-        &scene,
+        &plan_state,
     );
     let abort_if = root
         .tables("abort-if")
         .iter()
-        .filter_map(|fields| expect::abort_condition(fields, lists, &scene))
+        .filter_map(|fields| expect::abort_condition(fields, lists, &plan_state))
         .collect();
     let mut plan = Scenario {
         checked_kafka: cluster.spec.kafka.clone(),
@@ -236,7 +236,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         namespace,
         effects,
         observed,
-        access: scene.access.clone(),
+        access: plan_state.access.clone(),
         phases: phases(&phase_fields, &steps),
         steps,
         expectations,

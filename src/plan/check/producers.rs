@@ -15,25 +15,30 @@ use super::group_names::GroupNames;
 use super::{bootstrap, consumers, content, load_profile};
 use crate::grammar::words;
 use crate::plan::scaling::PRODUCERS_MAX;
-use crate::step::scene::Scene;
+use crate::step::plan_state::PlanState;
 
 /// Reads all groups and their names. Their contents and transactions depend on other sections, and
 /// are added later.
 pub(super) fn read(
     sections: &[Fields<'_>],
     context: Context<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> (Vec<ProducerSpec>, GroupNames) {
     let mut names = GroupNames::default();
     let groups = sections
         .iter()
-        .map(|fields| group(&names.read(fields, scene), fields, context, scene))
+        .map(|fields| group(&names.read(fields, plan_state), fields, context, plan_state))
         .collect();
     (groups, names)
 }
 
-fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerSpec {
-    let mut topics = topics(fields, scene);
+fn group(
+    name: &str,
+    fields: &Fields<'_>,
+    context: Context<'_>,
+    plan_state: &PlanState<'_>,
+) -> ProducerSpec {
+    let mut topics = topics(fields, plan_state);
     topics.extend(consumers::existing_topics(fields));
     let per_topic = load_profile::per_topic(fields);
     let count = per_topic.map_or_else(
@@ -51,7 +56,7 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         .choice("engine")
         .and_then(EngineKind::of_name)
         .unwrap_or(EngineKind::Native);
-    let active = active(fields, scene);
+    let active = active(fields, plan_state);
     let record = record(record_fields.as_ref());
     let rate = rate(fields, record, record_fields.as_ref());
     let mut group = ProducerSpec {
@@ -60,16 +65,16 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         engine,
         share: share(count, fields),
         topics,
-        load: load(rate, fields, scene),
+        load: load(rate, fields, plan_state),
         record,
         active,
         ramp: ramp(active, fields),
         config: config(
             &properties::of_client(fields, Scope::Producer(engine), context),
             engine,
-            scene,
+            plan_state,
         ),
-        bootstrap: bootstrap::read(fields, true, scene),
+        bootstrap: bootstrap::read(fields, true, plan_state),
         profile: LoadProfile::default(),
         content: None,
         transaction: None,
@@ -93,12 +98,12 @@ fn share(count: u32, fields: &Fields<'_>) -> Option<NonZeroU32> {
     Some(share)
 }
 
-fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
+fn topics(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Vec<TopicName> {
     let mut topics: Vec<TopicName> = Vec::new();
     let Some(names) = fields.texts("topics") else {
         return topics;
     };
-    let missing = missing(fields, &names, scene);
+    let missing = missing(fields, &names, plan_state);
     if names.is_empty() {
         fields.reject(
             "topics",
@@ -111,12 +116,12 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
         let known = if missing.contains(&name.value) {
             vec![name.value.to_owned()]
         } else {
-            scene.topics_named(&name)
+            plan_state.topics_named(&name)
         };
         for topic in known {
             let topic = TopicName::from(topic.as_str());
             if !seen.insert(topic.clone()) {
-                scene.report(
+                plan_state.report(
                     Problem::error(
                         name.span.clone(),
                         format!("topic `{topic}` is listed twice"),
@@ -132,7 +137,11 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
 }
 
 /// The entries of `topics` that are intentionally never created.
-fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> Vec<&'p str> {
+fn missing<'p>(
+    fields: &Fields<'p>,
+    topics: &[At<&str>],
+    plan_state: &PlanState<'_>,
+) -> Vec<&'p str> {
     let listed = fields.texts("missing").unwrap_or_default();
     for name in &listed {
         if !topics.iter().any(|topic| topic.value == name.value) {
@@ -140,11 +149,11 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
                 name.span.clone(),
                 format!("`{}` is not among the group's `topics`", name.value),
             );
-            scene.report(problem.hint(
+            plan_state.report(problem.hint(
                 "`missing` marks entries of `topics` that intentionally do not exist; list the \
                  topic in both",
             ));
-        } else if scene.topics.is_ever_created(name.value) {
+        } else if plan_state.topics.is_ever_created(name.value) {
             let problem = Problem::error(
                 name.span.clone(),
                 format!(
@@ -152,9 +161,9 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
                     name.value
                 ),
             );
-            scene.report(problem.hint("remove it from `missing`"));
+            plan_state.report(problem.hint("remove it from `missing`"));
         } else {
-            words::name(name, "missing", scene.problems);
+            words::name(name, "missing", plan_state.problems);
         }
     }
     listed.iter().map(|name| name.value).collect()
@@ -200,7 +209,7 @@ fn rate(
     Some(Rate::PerSecond(per_second))
 }
 
-fn load(rate: Option<Rate>, fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
+fn load(rate: Option<Rate>, fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Load {
     let arrivals = if fields.choice("arrivals") == Some("poisson") {
         Arrivals::Poisson
     } else {
@@ -215,7 +224,7 @@ fn load(rate: Option<Rate>, fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
             fields.key_span("arrivals"),
             "`arrivals` requires a numeric `rate`, such as \"20/s\"",
         );
-        scene.report(
+        plan_state.report(
             problem.hint("remove `arrivals`; `closed` and `rate = \"max\"` have no send schedule"),
         );
     }
@@ -248,7 +257,7 @@ fn record(record: Option<&Fields<'_>>) -> RecordSpec {
     }
 }
 
-pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
+pub(super) fn active(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Active {
     let always = Active {
         from: Duration::ZERO,
         until: None,
@@ -270,7 +279,7 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
                     "`until` = \"{}\" is not after `from`: the group would never send",
                     text.value
                 );
-                scene.report(
+                plan_state.report(
                     Problem::error(text.span, message)
                         .hint("both are measured from the start of the load, including warm-up"),
                 );
@@ -283,7 +292,8 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
         Err(error) => {
             let problem =
                 Problem::error(text.span, format!("`until` = \"{}\": {error}", text.value));
-            scene.report(problem.hint("write \"end\", or a number with its unit, such as \"10s\""));
+            plan_state
+                .report(problem.hint("write \"end\", or a number with its unit, such as \"10s\""));
             always
         }
     }
@@ -306,7 +316,7 @@ fn ramp(active: Active, fields: &Fields<'_>) -> Duration {
 fn config(
     properties: &[Property],
     engine: EngineKind,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> BTreeMap<String, String> {
     let config = properties::values(properties);
     for finding in producer_config::examine(&config, engine) {
@@ -321,7 +331,7 @@ fn config(
         } else {
             property.key_span.clone()
         };
-        scene.report(
+        plan_state.report(
             Problem {
                 severity: finding.severity,
                 ..Problem::error(span, finding.message)

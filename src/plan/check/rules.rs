@@ -8,21 +8,25 @@ use crate::kafka::proxy::errors::{Effect, broker_error};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::model::{ANY_API, AppSpec, RequestFault, RuleAction, RuleSpec};
+use crate::step::plan_state::PlanState;
 use crate::step::protocol;
-use crate::step::scene::Scene;
 
 /// The proxy compares each request with every rule.
 const RULES_MAX: usize = 200;
 
 const NAMESPACE_BYTES_MAX: usize = 32;
 
-pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>) -> Vec<RuleSpec> {
+pub(super) fn read(
+    sections: &[Fields<'_>],
+    apps: &[AppSpec],
+    plan_state: &PlanState<'_>,
+) -> Vec<RuleSpec> {
     if let Some(fields) = sections.get(RULES_MAX) {
         let problem = Problem::error(
             fields.span.clone(),
             format!("a plan may have at most {RULES_MAX} rules"),
         );
-        scene.report(problem.hint("use `times`, or split the plan"));
+        plan_state.report(problem.hint("use `times`, or split the plan"));
         return Vec::new();
     }
     // Includes the names of invalid rules, so that each mistake is reported once.
@@ -40,7 +44,7 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
                 "choose another name",
             );
         }
-        let app = application(fields, apps, scene);
+        let app = application(fields, apps, plan_state);
         let app_name = app.map(|app| app.name.as_str());
         let after = fields.text("after");
         let earlier = || {
@@ -60,9 +64,9 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
                     after.value
                 ),
             );
-            scene.report(problem.hint("give that rule a `name`, and put it first"));
+            plan_state.report(problem.hint("give that rule a `name`, and put it first"));
         }
-        let fault = fault(fields, app, scene);
+        let fault = fault(fields, app, plan_state);
         let within = fields.duration("within");
         if let (Some(app), Some(fault), Some(within)) = (app, fault, within) {
             let after = after.map(|after| after.value.to_owned());
@@ -82,7 +86,7 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
 fn application<'a>(
     fields: &Fields<'_>,
     apps: &'a [AppSpec],
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<&'a AppSpec> {
     let problem = match (fields.text("app"), apps) {
         (_, []) => Problem::error(fields.span.clone(), "[[rule]] requires an application")
@@ -100,11 +104,15 @@ fn application<'a>(
                 .did_you_mean(name.value, apps.iter().map(|app| app.name.as_str())),
         },
     };
-    scene.report(problem);
+    plan_state.report(problem);
     None
 }
 
-fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Option<RequestFault> {
+fn fault(
+    fields: &Fields<'_>,
+    app: Option<&AppSpec>,
+    plan_state: &PlanState<'_>,
+) -> Option<RequestFault> {
     let action = fields.choice("action").and_then(RuleAction::named)?;
     let is_error = matches!(action, RuleAction::Error | RuleAction::ErrorAfter);
     let needs_delay = matches!(
@@ -125,7 +133,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
                 fields.span.clone(),
                 format!("`{}` requires `{key}`", action.name()),
             );
-            scene.report(
+            plan_state.report(
                 problem
                     .hint(format!("for example `{key} = \"{example}\"`"))
                     .absent(),
@@ -143,14 +151,15 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
             fields.span_of("action"),
             format!("`{}` has `listen`, which serves one instance", app.name),
         );
-        scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
+        plan_state
+            .report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
     }
     let fault = RequestFault {
-        error: protocol::error(fields, scene).map(ErrorCode::name),
+        error: protocol::error(fields, plan_state).map(ErrorCode::name),
         api: if action.is_outside_proxy() && fields.text("api")?.value == ANY_API {
             ANY_API.to_owned()
         } else {
-            api_name(protocol::api(fields, is_error, scene)?)
+            api_name(protocol::api(fields, is_error, plan_state)?)
         },
         phase: fields.choice("phase").and_then(ClientPhase::named),
         nth: fields.integer("nth")?,
@@ -174,11 +183,11 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
             fields.span_of("phase"),
             "the phase `retry` requires `api = \"Produce\"` and `after`",
         );
-        scene.report(problem.hint(
+        plan_state.report(problem.hint(
             "name the rule at whose Produce request the records were first sent, or use `recovery`",
         ));
     }
-    warn_if_unrealistic(&fault, fields, scene);
+    warn_if_unrealistic(&fault, fields, plan_state);
     Some(fault)
 }
 
@@ -187,7 +196,7 @@ fn warn_if_unrealistic(
         api, action, error, ..
     }: &RequestFault,
     fields: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) {
     let Some(error) = error else { return };
     let message = match broker_error(api, error) {
@@ -197,7 +206,7 @@ fn warn_if_unrealistic(
         }
         Some(_) => return,
     };
-    scene.report(
+    plan_state.report(
         Problem::warning(fields.span_of("error"), message)
             .hint("a failure under this rule may be no defect of the client"),
     );

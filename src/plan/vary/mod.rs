@@ -101,12 +101,12 @@ pub enum VaryError {
     },
     /// There are too many combinations.
     #[error(
-        "{cells} variants exceed the limit of {VARIANTS_MAX}; vary fewer keys, or pair keys with \
+        "{count} variants exceed the limit of {VARIANTS_MAX}; vary fewer keys, or pair keys with \
          --along"
     )]
     TooMany {
         /// The number of combinations.
-        cells: usize,
+        count: usize,
     },
     /// Some variants are invalid plans.
     #[error("{}", rendered(problems, false))]
@@ -269,7 +269,7 @@ fn count(axes: &[Axis]) -> Result<usize, VaryError> {
         count.saturating_mul(axis.0[0].values.len())
     });
     if count > VARIANTS_MAX {
-        Err(VaryError::TooMany { cells: count })
+        Err(VaryError::TooMany { count })
     } else {
         Ok(count)
     }

@@ -4,8 +4,8 @@
 use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
 use crate::ids::StepNumber;
-use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};
+use crate::record::steps::Effect;
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,\
                                   group,producer,topic,topic_id,partition,partition_count,offset,\

@@ -7,11 +7,11 @@ use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use super::*;
 use crate::ids::{BrokerId, LeaderEpoch, StepNumber};
 use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
-use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::event::{GroupSecond, StepOutcome, UNKNOWN_REASON};
 use crate::record::event_reader::EventReader;
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::{Pair, Sample};
+use crate::record::steps::{Effect, NodeEffect, Subject};
 
 fn sample() -> Sample {
     let reasons = [

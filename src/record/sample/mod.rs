@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, StepNumber, TopicName, UpdateVersion};
 use crate::record::broker_second::BrokerSecond;
-use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{
     ConsumerInfo, ConsumerSecond, Event, GeneratorSecond, GroupInfo, GroupSecond, Phase,
     RequesterInfo, RequesterSecond, RunStarted, StepOutcome, TimedEvent, Totals,
@@ -19,6 +18,7 @@ use crate::record::event::{
 use crate::record::evidence::{Observations, Signal, Source};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::step::StepLedger;
+use crate::record::steps::{Criteria, RunEvent};
 
 /// A producer's partition in a sample; the topic is always `orders`.
 #[derive(Clone, Copy, Debug)]

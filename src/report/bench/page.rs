@@ -98,7 +98,7 @@ impl Report<'_> {
             .and_then(|held| held.runs.first()?.load_test.as_ref());
         html! {
             div class="line-charts" {
-                (self.course()) @if !curves.is_empty() { (self.latencies()) }
+                (self.timeline()) @if !curves.is_empty() { (self.latencies()) }
             }
             @if !curves.is_empty() {
                 (
@@ -112,14 +112,14 @@ impl Report<'_> {
                 @let curves = [(String::new(), &test.curves)];
                 h3 { "The first run at the cluster's sustained rate" }
                 div class="line-charts" {
-                    (load_test::percentiles(&curves)) (load_test::course(&curves))
+                    (load_test::percentiles(&curves)) (load_test::timeline(&curves))
                 }
             }
         }
     }
 
     /// The throughput of all runs on one time axis.
-    fn course(&self) -> Markup {
+    fn timeline(&self) -> Markup {
         let line = |(side, name): (usize, &str)| {
             let mut points = Vec::new();
             for run in &self.bench.runs {

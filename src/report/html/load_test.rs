@@ -78,7 +78,7 @@ pub(crate) fn by_throughput(lines: Vec<Line>) -> Markup {
 }
 
 /// Throughput and latency over time, and the spread over the partitions.
-pub(crate) fn course(runs: &[Named<'_>]) -> Markup {
+pub(crate) fn timeline(runs: &[Named<'_>]) -> Markup {
     let rates = pairs(runs, ["written", "read"], |curves, side| {
         over_time(curves, |at| {
             [at.written_per_second, at.read_per_second][side]
@@ -115,7 +115,7 @@ pub(crate) fn charts(runs: &[Named<'_>]) -> Markup {
     html! {
         @if !runs.is_empty() {
             div class="line-charts" {
-                (percentiles(runs)) (latency_by_throughput(runs)) (course(runs))
+                (percentiles(runs)) (latency_by_throughput(runs)) (timeline(runs))
             }
         }
     }

@@ -20,9 +20,9 @@ use crate::ids::BrokerId;
 use crate::probe::BrokerProbe;
 use crate::record::broker_second::{BrokerSecond, Usage};
 use crate::record::channel::EventSink;
-use crate::record::course::RunEvent;
 use crate::record::event::Event;
 use crate::record::second::{second_end, second_of};
+use crate::record::steps::RunEvent;
 
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// A poll that would start this late is skipped, because it would describe the next second.

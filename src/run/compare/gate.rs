@@ -26,7 +26,7 @@ pub(crate) fn subjects(
     let mut subjects: Vec<GateSubject> = manifest
         .variants
         .iter()
-        .map(|cell| named(&cell.name))
+        .map(|variant| named(&variant.name))
         .collect();
     let mut usable = vec![0; subjects.len()];
     let mut bounded = Vec::new();

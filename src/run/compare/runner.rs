@@ -111,7 +111,7 @@ impl ComparisonRunner<'_> {
                 break;
             };
             pace.took(loads[index], took);
-            let (tone, line) = run_line(&ended.taken.findings);
+            let (tone, line) = run_line(&ended.results.findings);
             self.series
                 .screen
                 .note(tone, &format!("{}: {line}", self.title(run)));
@@ -214,12 +214,12 @@ impl ComparisonRunner<'_> {
             else {
                 return Ok(None);
             };
-            options.lent = Some(cluster);
+            options.shared_cluster = Some(cluster);
         }
         let began = self.series.clock.now();
         let ended = self
             .series
-            .run(&options, &self.series.screen.of_a_part())
+            .run(&options, &self.series.screen.for_subtask())
             .await?;
         Ok(Some((ended, self.series.clock.now().since(began))))
     }

@@ -14,7 +14,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::runtime::Deployment;
 use crate::fault::UndoError;
 use crate::member::heartbeat;
-use crate::record::course::EndCause;
+use crate::record::steps::EndCause;
 use crate::run::intake::PendingResults;
 use crate::run::{RunError, disk};
 use crate::ui::colour::Tone;

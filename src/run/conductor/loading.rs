@@ -16,8 +16,8 @@ use crate::member::control::Control;
 use crate::model::{self, WatchSpec};
 use crate::probe::BrokerProbe;
 use crate::record::channel::EventSink;
-use crate::record::course::{RunEvent, Watched};
 use crate::record::event::Event;
+use crate::record::steps::{RunEvent, Watched};
 use crate::run::intake::Intake;
 use crate::run::load::Load;
 use crate::run::load_test::Observer;
@@ -70,7 +70,7 @@ impl Run<'_> {
             Some(repairs),
         ));
         let steps_at = phases.steps_at;
-        // A lent cluster's proxy has counts from earlier runs.
+        // A shared cluster's proxy has counts from earlier runs.
         let refused_before = cluster.link_proxy().map_or(0, LinkProxy::refused);
         let runner = StepRunner::on(
             cluster,
@@ -205,7 +205,7 @@ impl Run<'_> {
             self.unless_stopped(Box::pin(observer.probe_links(load)))
                 .await;
         }
-        // After a stop, a lent cluster is not used for another run.
+        // After a stop, a shared cluster is not used for another run.
         let stays = cluster.outlives_run()
             || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());
         self.undo_faults(cluster.as_ref(), stays).await;

@@ -3,8 +3,8 @@
 use crate::fault::operation::{Operation, Work};
 use crate::ids::BrokerId;
 use crate::plan::{built_in, read};
-use crate::record::course::{Subject, TopicChange};
 use crate::record::migrate;
+use crate::record::steps::{Subject, TopicChange};
 
 /// Uses the subjects that shipped plans may lack.
 const SUBJECTS: &str = r#"

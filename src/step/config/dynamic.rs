@@ -116,7 +116,7 @@ pub(crate) fn risk_of(name: &str) -> Option<Risk> {
     }
 }
 
-pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
+pub(super) fn warn_of_static(arguments: &Fields<'_>, plan_state: &PlanState<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
     let of_set = properties::inline(arguments, "set", Scope::Broker)
         .into_iter()
@@ -130,7 +130,7 @@ pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
         let message = format!("`{name}` is not a known dynamic broker property");
         let hint = "the step fails if the broker rejects the change; set static properties in \
                     `config` of [cluster]";
-        scene.report(Problem::warning(span, message).hint(hint));
+        plan_state.report(Problem::warning(span, message).hint(hint));
     }
 }
 

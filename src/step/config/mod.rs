@@ -71,24 +71,24 @@ pub(super) static KIND: Definition = define(
 
 type ReportedConfigs = BTreeMap<String, ConfigValue>;
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let change = change(arguments, scene);
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
+    let change = change(arguments, plan_state);
     if arguments.has("topic") {
         let topic = arguments.text("topic")?;
-        scene.topic(&topic)?;
+        plan_state.topic(&topic)?;
         let change = change?;
-        topics::config(arguments, "set", Severity::Warning, scene);
+        topics::config(arguments, "set", Severity::Warning, plan_state);
         return Some(of_topic(&topic.value.into(), &change));
     }
-    let target = targets::read(arguments, scene)?;
+    let target = targets::read(arguments, plan_state)?;
     let span = arguments.span_of("broker");
-    let is_dedicated = !scene.nodes.uses_zookeeper
-        && scene
+    let is_dedicated = !plan_state.nodes.uses_zookeeper
+        && plan_state
             .layout
             .is_some_and(|layout| layout.brokers() != layout.controllers());
     if target == Target::Controller && is_dedicated {
         let message = "the active controller is not a broker in this cluster";
-        return scene.reject(
+        return plan_state.reject(
             span,
             message,
             "this step can only reconfigure brokers; use `config` of [cluster] to configure all \
@@ -96,11 +96,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         );
     }
     let change = change?;
-    dynamic::warn_of_static(arguments, scene);
+    dynamic::warn_of_static(arguments, plan_state);
     Some(of_broker(&target, &change))
 }
 
-fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
+fn change(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<PropertyChange> {
     let properties = properties::inline(
         arguments,
         "set",
@@ -113,7 +113,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     let names = arguments.texts("unset").unwrap_or_default();
     let mut is_valid = true;
     let mut reject = |span: Range<usize>, message: &str, hint: &str| {
-        scene.error(span, message, hint);
+        plan_state.error(span, message, hint);
         is_valid = false;
     };
     if properties.is_empty() && names.is_empty() {

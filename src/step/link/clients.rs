@@ -63,40 +63,40 @@ pub(super) fn read(
     fault: Option<&str>,
     duration: Option<Duration>,
     arguments: &Fields<'_>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
     let group = arguments.text("group");
-    scene.client_links.affects_all |= group.is_none();
+    plan_state.client_links.affects_all |= group.is_none();
     if let Some(At { value, span }) = &group {
-        scene
+        plan_state
             .client_links
             .groups
             .push(((*value).to_owned(), span.clone()));
     }
-    let to = targets::broker_or_role("to", arguments, scene);
-    let fault = client_fault(fault, arguments, scene);
+    let to = targets::broker_or_role("to", arguments, plan_state);
+    let fault = client_fault(fault, arguments, plan_state);
     let (Some(to), Some(fault)) = (to, fault) else {
-        scene.client_links.forget_all();
+        plan_state.client_links.forget_all();
         return None;
     };
     if fault == ClientFault::None && !to.is_fixed() {
         let message =
             "cannot restore a link by role, because the role may have moved to another node";
-        scene.error(
+        plan_state.error(
             arguments.span_of("to"),
             message,
             "use a broker ID or \"all\", or give the fault a duration: `for = \"12s\"`",
         );
-        scene.client_links.forget_all();
+        plan_state.client_links.forget_all();
         return None;
     }
     let brokers = if to == Target::All {
-        scene.layout.map(Layout::brokers)
+        plan_state.layout.map(Layout::brokers)
     } else {
-        to.is_fixed().then(|| scene.nodes.named(&to))
+        to.is_fixed().then(|| plan_state.nodes.named(&to))
     };
     let group = group.map(|group| group.value.to_owned());
-    if scene.client_links.apply(
+    if plan_state.client_links.apply(
         brokers.as_deref(),
         group.as_deref(),
         fault,
@@ -108,7 +108,7 @@ pub(super) fn read(
         } else {
             "restore the link first with fault = \"none\""
         };
-        scene.report(problem.hint(format!("{hint}; a step that has no effect fails the run")));
+        plan_state.report(problem.hint(format!("{hint}; a step that has no effect fails the run")));
     }
     Some(operation(
         &to,
@@ -121,14 +121,14 @@ pub(super) fn read(
 pub(super) fn client_fault(
     fault: Option<&str>,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<ClientFault> {
     let delay = arguments.duration("delay");
     let jitter = arguments.duration("jitter");
     let rate = arguments.byte_rate("rate");
     if arguments.has("jitter") && !arguments.has("delay") {
         let hint = "for example `delay = \"50ms\", jitter = \"10ms\"`";
-        return scene.reject(
+        return plan_state.reject(
             arguments.key_span("jitter"),
             "`jitter` requires `delay`",
             hint,
@@ -138,7 +138,7 @@ pub(super) fn client_fault(
         && jitter > delay
     {
         let hint = "jitter is added or subtracted, so `delay = \"50ms\"` allows at most \"50ms\"";
-        return scene.reject(
+        return plan_state.reject(
             arguments.span_of("jitter"),
             "`jitter` must not exceed `delay`",
             hint,
@@ -158,11 +158,11 @@ pub(super) fn client_fault(
             arguments.span.clone(),
             "a `link` from clients requires `fault`, `delay` or `rate`",
         );
-        scene.report(problem.hint("for example `delay = \"50ms\"`").absent());
+        plan_state.report(problem.hint("for example `delay = \"50ms\"`").absent());
         return None;
     }
     if delay == Some(Duration::ZERO) && rate.is_none() {
-        return scene.reject(
+        return plan_state.reject(
             arguments.span_of("delay"),
             "`delay` must be greater than 0",
             "to restore the link, use `fault = \"none\"`",
@@ -183,12 +183,12 @@ pub(super) fn client_fault(
 }
 
 /// Checks that the groups named by steps exist. `names` is `None` if a group's name was invalid.
-pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
+pub(crate) fn check_groups(plan_state: &mut PlanState<'_>, names: Option<&[String]>) {
     let Some(names) = names else { return };
-    for (group, span) in std::mem::take(&mut scene.client_links.groups) {
+    for (group, span) in std::mem::take(&mut plan_state.client_links.groups) {
         if !names.contains(&group) {
             let problem = Problem::error(span, format!("unknown group `{group}`"));
-            scene.report(problem.did_you_mean(&group, names.iter().map(String::as_str)));
+            plan_state.report(problem.did_you_mean(&group, names.iter().map(String::as_str)));
         }
     }
 }

@@ -100,18 +100,18 @@ const KEYS: &[Key] = &[
     ),
 ];
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let fault = arguments.choice("fault");
-    let duration = duration(arguments, scene);
-    if scene.network == NetworkMode::Host {
-        scene.error(
+    let duration = duration(arguments, plan_state);
+    if plan_state.network == NetworkMode::Host {
+        plan_state.error(
             arguments.span.clone(),
             "link faults are not supported on the host network",
             "set `network = \"bridge\"` in [cluster]",
         );
     }
     if fault == Some("none") && arguments.has("for") {
-        scene.error(
+        plan_state.error(
             arguments.key_span("for"),
             "`for` cannot be combined with `fault = \"none\"`",
             "remove this key",
@@ -121,25 +121,25 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         .target("from")
         .is_some_and(|from| from.value == IdOrText::Text("clients"))
     {
-        return clients::read(fault, duration, arguments, scene);
+        return clients::read(fault, duration, arguments, plan_state);
     }
     if arguments.has("delay")
         || arguments.has("rate")
-        || (fault == Some("none") && scene.links.has_been_slow)
+        || (fault == Some("none") && plan_state.links.has_been_slow)
     {
-        return replication::read(fault, duration, arguments, scene);
+        return replication::read(fault, duration, arguments, plan_state);
     }
-    nodes::read(fault, duration, arguments, scene)
+    nodes::read(fault, duration, arguments, plan_state)
 }
 
 /// The fault's duration; `None` if it lasts until a later step removes it.
-pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
+pub(super) fn duration(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Duration> {
     let duration = arguments
         .has("for")
         .then(|| arguments.duration("for"))
         .flatten();
     if duration == Some(Duration::ZERO) {
-        scene.error(
+        plan_state.error(
             arguments.span_of("for"),
             "`for` must be greater than 0",
             "for example `for = \"12s\"`",

@@ -86,21 +86,21 @@ pub(super) fn read(
     fault: Option<&str>,
     duration: Option<Duration>,
     arguments: &Fields<'_>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
-    let act = node_act(fault, arguments, scene);
-    let from = targets::node_or_role("from", arguments, scene);
-    let to = targets::node_or_role("to", arguments, scene);
+    let act = node_act(fault, arguments, plan_state);
+    let from = targets::node_or_role("from", arguments, plan_state);
+    let to = targets::node_or_role("to", arguments, plan_state);
     let valid = from
         .zip(to)
         .zip(act)
-        .filter(|((from, to), act)| ends_are_valid(from, to, *act, arguments, scene));
+        .filter(|((from, to), act)| ends_are_valid(from, to, *act, arguments, plan_state));
     let Some(((from, to), act)) = valid else {
-        scene.links.forget_all();
+        plan_state.links.forget_all();
         return None;
     };
-    let line = scene.line(&arguments.span);
-    if let Some(message) = scene
+    let line = plan_state.line(&arguments.span);
+    if let Some(message) = plan_state
         .links
         .apply(act, &from, &to, arguments.has("for"), line)
     {
@@ -114,7 +114,7 @@ pub(super) fn read(
                  the run"
             }
         };
-        scene.error(arguments.span.clone(), message, hint);
+        plan_state.error(arguments.span.clone(), message, hint);
     }
     Some(operation(
         &from,
@@ -125,14 +125,18 @@ pub(super) fn read(
 }
 
 /// Reads whether the link is cut or restored.
-fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
+fn node_act(
+    fault: Option<&str>,
+    arguments: &Fields<'_>,
+    plan_state: &PlanState<'_>,
+) -> Option<LinkAct> {
     let mut is_valid = true;
     for key in ["group", "jitter"]
         .into_iter()
         .filter(|key| arguments.has(key))
     {
         let message = format!("`{key}` requires `from = \"clients\"`");
-        scene.error(
+        plan_state.error(
             arguments.key_span(key),
             message,
             "between nodes, use \"black-hole\", `delay` or `rate`",
@@ -144,7 +148,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
         Some("none") => Some(LinkAct::Restore),
         Some(word) => {
             let message = format!("\"{word}\" requires `from = \"clients\"`");
-            scene.reject(
+            plan_state.reject(
                 arguments.span_of("fault"),
                 message,
                 "between nodes, use \"black-hole\", `delay` or `rate`",
@@ -156,7 +160,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
                     arguments.span.clone(),
                     "a `link` between nodes requires `fault`",
                 );
-                scene.report(
+                plan_state.report(
                     problem
                         .hint("for example `fault = \"black-hole\"`")
                         .absent(),
@@ -173,10 +177,10 @@ pub(super) fn ends_are_valid(
     to: &Target,
     act: LinkAct,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> bool {
     let reject = |key: &str, message: &str, hint: &str| {
-        scene.error(arguments.span_of(key), message, hint);
+        plan_state.error(arguments.span_of(key), message, hint);
         false
     };
     if let Some((key, _)) = [("from", from), ("to", to)]
@@ -205,7 +209,11 @@ pub(super) fn ends_are_valid(
             "use another node ID, or \"all\" for every other node",
         );
     }
-    if *to == Target::All && scene.layout.is_some_and(|layout| layout.nodes().len() == 1) {
+    if *to == Target::All
+        && plan_state
+            .layout
+            .is_some_and(|layout| layout.nodes().len() == 1)
+    {
         return reject(
             "to",
             "a single-node cluster has no links between nodes",

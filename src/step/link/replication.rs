@@ -12,18 +12,18 @@ pub(super) fn read(
     fault: Option<&str>,
     duration: Option<Duration>,
     arguments: &Fields<'_>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
-    scene.links.has_been_slow = true;
+    plan_state.links.has_been_slow = true;
     if arguments.has("group") {
-        scene.error(
+        plan_state.error(
             arguments.key_span("group"),
             "`group` requires `from = \"clients\"`",
             "remove this key",
         );
     }
-    let fault = clients::client_fault(fault, arguments, scene);
-    let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, scene));
+    let fault = clients::client_fault(fault, arguments, plan_state);
+    let [from, to] = ["from", "to"].map(|key| targets::broker_or_role(key, arguments, plan_state));
     let from = from?;
     let to = to?;
     let fault = fault?;
@@ -32,13 +32,13 @@ pub(super) fn read(
     } else {
         LinkAct::Cut
     };
-    nodes::ends_are_valid(&from, &to, act, arguments, scene)
+    nodes::ends_are_valid(&from, &to, act, arguments, plan_state)
         .then(|| operation(&from, &to, fault, duration))
 }
 
 /// Traffic through the proxy would pass a cut link, and would not follow a broker to its new
 /// address.
-pub(crate) fn check_steps(steps: &[TimedStep], span: Range<usize>, scene: &Scene<'_>) {
+pub(crate) fn check_steps(steps: &[TimedStep], span: Range<usize>, plan_state: &PlanState<'_>) {
     let line_of = |needs: &[Capability]| {
         flatten(steps)
             .into_iter()
@@ -55,7 +55,7 @@ pub(crate) fn check_steps(steps: &[TimedStep], span: Range<usize>, scene: &Scene
         let message = format!(
             "the slow link on line {slow} cannot be combined with the step on line {other}"
         );
-        scene.error(
+        plan_state.error(
             span,
             message,
             "put black holes between nodes, and new addresses, into another plan",

@@ -68,11 +68,11 @@ pub(super) fn read(
     (name, fault): (&str, AccessFault),
     group: Option<String>,
     arguments: &Fields<'_>,
-    scene: &mut Scene<'_>,
+    plan_state: &mut PlanState<'_>,
 ) -> Option<Operation> {
     let mut clients = Vec::new();
     let mut others = Vec::new();
-    for (client, access) in scene
+    for (client, access) in plan_state
         .access
         .iter_mut()
         .filter(|(client, _)| group.as_ref().is_none_or(|group| group == *client))
@@ -88,10 +88,10 @@ pub(super) fn read(
         } else {
             Problem::warning
         };
-        scene.report(problem(arguments.span_of("fault"), message).hint(hint));
+        plan_state.report(problem(arguments.span_of("fault"), message).hint(hint));
     }
     let target = if arguments.has("broker") {
-        targets::broker_or_role("broker", arguments, scene)?
+        targets::broker_or_role("broker", arguments, plan_state)?
     } else {
         Target::All
     };

@@ -148,11 +148,11 @@ pub(super) static KIND: Definition = define(
 /// The target of a step without `group`.
 const ALL_CLIENTS: &str = "all clients";
 
-fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operation> {
     let name = arguments.choice("fault")?;
     let group = arguments.text("group");
-    let is_known = check_group(group.as_ref(), arguments, scene);
-    let has_keys = check_keys(name, arguments, scene);
+    let is_known = check_group(group.as_ref(), arguments, plan_state);
+    let has_keys = check_keys(name, arguments, plan_state);
     let share = arguments.ratio("share");
     let duration = arguments.duration("for");
     let delay = arguments.duration("delay");
@@ -162,7 +162,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         ("delay", delay == Some(Duration::ZERO)),
     ] {
         if is_zero {
-            scene.error(
+            plan_state.error(
                 arguments.span_of(key),
                 format!("`{key}` must be greater than 0"),
                 "to remove a fault, use fault = \"none\"",
@@ -173,8 +173,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let group = group.map(|group| group.value.to_owned());
     let may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let mut once = match access::fault_named(name, arguments) {
-        Some(fault) => access::read((name, fault), group.clone(), arguments, scene)?,
-        None => of_requests(name, group.clone(), arguments, scene)?,
+        Some(fault) => access::read((name, fault), group.clone(), arguments, plan_state)?,
+        None => of_requests(name, group.clone(), arguments, plan_state)?,
     };
     let Some(duration) = duration else {
         once.may_change_nothing = may_change_nothing;
@@ -191,14 +191,14 @@ fn of_requests(
     name: &str,
     group: Option<String>,
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<Operation> {
     let share = arguments.ratio("share");
     let delay = arguments.duration("delay");
     let (fault, what) = match name {
         "error" => {
-            let api = api(arguments, true, scene);
-            let code = error(arguments, scene);
+            let api = api(arguments, true, plan_state);
+            let code = error(arguments, plan_state);
             let (api, code) = api.zip(code)?;
             (
                 Some(Fault::Error { api, code }),
@@ -206,7 +206,7 @@ fn of_requests(
             )
         }
         "delay" => {
-            let (api, delay) = api(arguments, false, scene).zip(delay)?;
+            let (api, delay) = api(arguments, false, plan_state).zip(delay)?;
             (
                 Some(Fault::Delay { api, delay }),
                 format!("delay {} by {}", names::api_name(api), show_duration(delay)),
@@ -260,26 +260,30 @@ fn operation(group: Option<String>, what: &str, work: Work) -> Operation {
         .details(what)
 }
 
-fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+fn check_group(
+    group: Option<&At<&str>>,
+    arguments: &Fields<'_>,
+    plan_state: &PlanState<'_>,
+) -> bool {
     let problem = match group {
-        Some(At { value, span }) if !scene.proxied.iter().any(|name| name == value) => {
+        Some(At { value, span }) if !plan_state.proxied.iter().any(|name| name == value) => {
             let problem = Problem::error(
                 span.clone(),
                 format!("`{value}` is not an application or a group with `observe = \"wire\"`"),
             );
-            if scene.proxied.is_empty() {
+            if plan_state.proxied.is_empty() {
                 problem
             } else {
-                problem.did_you_mean(value, scene.proxied.iter().map(String::as_str))
+                problem.did_you_mean(value, plan_state.proxied.iter().map(String::as_str))
             }
         }
-        None if scene.proxied.is_empty() => Problem::error(
+        None if plan_state.proxied.is_empty() => Problem::error(
             arguments.span.clone(),
             "`protocol` requires clients behind the proxy",
         ),
         _ => return true,
     };
-    scene.report(
+    plan_state.report(
         problem.hint(
             "give a command after `--`, add [[apps]], or set `observe = \"wire\"` in a group",
         ),
@@ -287,7 +291,7 @@ fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'
     false
 }
 
-fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+fn check_keys(fault: &str, arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> bool {
     const OF_REQUESTS: &[&str] = &["share", "times", "for"];
     let (required, optional): (&[&str], &[&str]) = match fault {
         "error" => (&["api", "error"], OF_REQUESTS),
@@ -307,7 +311,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     ] {
         if required.contains(&key) && !arguments.has(key) {
             let example = KEYS.key(key).map_or("", |key| key.example);
-            scene.report(
+            plan_state.report(
                 Problem::error(
                     arguments.span.clone(),
                     format!("`{fault}` requires `{key}`"),
@@ -317,7 +321,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
             );
             is_valid = false;
         } else if arguments.has(key) && !required.contains(&key) && !optional.contains(&key) {
-            scene.error(
+            plan_state.error(
                 arguments.key_span(key),
                 format!("`{key}` does not apply to `{fault}`"),
                 "remove this key",
@@ -328,10 +332,14 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     is_valid
 }
 
-pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
+pub(crate) fn api(
+    arguments: &Fields<'_>,
+    for_errors: bool,
+    plan_state: &PlanState<'_>,
+) -> Option<i16> {
     let At { value, span } = arguments.text("api")?;
     let Some(key) = names::api_key(value) else {
-        scene.report(
+        plan_state.report(
             Problem::error(span, format!("unknown API `{value}`"))
                 .did_you_mean(value, names::api_names().iter().map(String::as_str)),
         );
@@ -339,16 +347,16 @@ pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -
     };
     if for_errors && !error_apis().any(|api| api == names::api_name(key)) {
         let hint = format!("use one of {}", crate::digits::joined(error_apis(), ", "));
-        return scene.reject(span, format!("`error` is not available for {value}"), hint);
+        return plan_state.reject(span, format!("`error` is not available for {value}"), hint);
     }
     Some(key)
 }
 
-pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
+pub(crate) fn error(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<ErrorCode> {
     let At { value, span } = arguments.text("error")?;
     let code = names::error_named(value);
     if code.is_none() {
-        scene.report(
+        plan_state.report(
             Problem::error(span, format!("unknown error `{value}`"))
                 .did_you_mean(value, names::error_names().iter().map(String::as_str)),
         );

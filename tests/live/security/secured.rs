@@ -92,7 +92,7 @@ impl SecuredCluster {
             Permissions::default(),
             Some(out.clone()),
         );
-        options.lent = Some(Arc::clone(&self.cluster) as _);
+        options.shared_cluster = Some(Arc::clone(&self.cluster) as _);
         let screen = Screen::new(Style::Lines, false, clock.clone());
         let ended = run_at(&options, &screen, &clock, stop).await.unwrap();
         drop(ended);

@@ -96,22 +96,22 @@ pub(in crate::analyze) fn fix_for(app: &App, cause: &ClientCause) -> Option<Advi
     let Some(library) = Library::of_app(app) else {
         return Some(advice);
     };
-    let cell = library.cell(mechanism)?;
-    if cell.no_fix.is_some() {
+    let library_fix = library.fix(mechanism)?;
+    if library_fix.no_fix.is_some() {
         return None;
     }
     let lacks_group = mechanism == Mechanism::OffsetReset
         && app.group().is_none_or(|group| group.protocol.is_none());
-    if !cell.fits(app) || (lacks_group && !cell.applies_without_group) {
+    if !library_fix.fits(app) || (lacks_group && !library_fix.applies_without_group) {
         return Some(advice);
     }
     Some(Advice {
         library: Some(library.name.clone()),
-        setting: cell.setting().unwrap_or(idea(mechanism)).to_owned(),
-        place: Some(cell.place.clone()),
-        lines: cell.lines(cause.advised_ms()),
-        removed: cell.removed(),
-        change: cell.words.clone().unwrap_or_default(),
+        setting: library_fix.setting().unwrap_or(idea(mechanism)).to_owned(),
+        place: Some(library_fix.place.clone()),
+        lines: library_fix.lines(cause.advised_ms()),
+        removed: library_fix.removed(),
+        change: library_fix.words.clone().unwrap_or_default(),
         ..advice
     })
 }

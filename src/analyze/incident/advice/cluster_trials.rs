@@ -10,7 +10,7 @@ use crate::analyze::settings::{
 use crate::ids::{BrokerId, GroupProtocol};
 use crate::judge::segment::Why;
 use crate::model::{Layout, Replication};
-use crate::record::course::InternalTopic;
+use crate::record::steps::InternalTopic;
 
 /// A broker is short of CPU time if it uses this share of its limit.
 const BUSY_SHARE: f64 = 0.7;

@@ -36,13 +36,13 @@ pub(super) struct Library {
     /// Its groups learn nothing from the Metadata requests of its other connections.
     #[serde(default)]
     pub(super) only_watch_finds_partitions: bool,
-    fixes: BTreeMap<Mechanism, Cell>,
+    fixes: BTreeMap<Mechanism, LibraryFix>,
 }
 
 /// What stops one mechanism in one library.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) struct Cell {
+pub(super) struct LibraryFix {
     pub(super) place: String,
     #[serde(default)]
     settings: Vec<Setting>,
@@ -103,12 +103,12 @@ impl Library {
             .is_some_and(|pattern| pattern.is_match(text))
     }
 
-    pub(super) fn cell(&self, mechanism: Mechanism) -> Option<&Cell> {
+    pub(super) fn fix(&self, mechanism: Mechanism) -> Option<&LibraryFix> {
         self.fixes.get(&mechanism)
     }
 }
 
-impl Cell {
+impl LibraryFix {
     /// The name of the main setting. `None` if only a change to the program helps.
     pub(super) fn setting(&self) -> Option<&str> {
         Some(&self.settings.first()?.name)
@@ -188,7 +188,7 @@ mod tests {
         let fits = |client| {
             let app = app(&[client]);
             let library = Library::of_app(&app).unwrap();
-            library.cell(Mechanism::Retries).unwrap().fits(&app)
+            library.fix(Mechanism::Retries).unwrap().fits(&app)
         };
         assert!(fits((Some("kafka-python"), "2.2.15", "")));
         assert!(!fits((Some("kafka-python"), "2.1.5", "")));
@@ -201,14 +201,14 @@ mod tests {
         assert_eq!(LIBRARIES.len(), 8);
         for library in LIBRARIES.iter() {
             assert_eq!(library.fixes.len(), 9, "{}", library.name);
-            for (mechanism, cell) in &library.fixes {
+            for (mechanism, library_fix) in &library.fixes {
                 let root = env!("CARGO_MANIFEST_DIR");
                 let path = format!("{root}/results/client-settings/{}.json", code(mechanism));
                 let result: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
                 let harm = result["libraries"][&library.name]["fix"]["harm"].as_u64();
                 assert_eq!(
                     harm.is_some_and(|harm| Some(harm) <= result["limit"].as_u64()),
-                    cell.no_fix.is_none(),
+                    library_fix.no_fix.is_none(),
                     "{mechanism:?} in {}",
                     library.name
                 );

@@ -134,7 +134,7 @@ impl<'a> Case<'a> {
             Setting::Common => {}
             Setting::OfLibrary(mechanism) => {
                 trial.setting = Library::of_engine(self.engine()?)?
-                    .cell(mechanism)?
+                    .fix(mechanism)?
                     .setting()?;
             }
             Setting::Client { idea, name } => {

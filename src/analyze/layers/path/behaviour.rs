@@ -13,8 +13,8 @@ use crate::ids::TopicName;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{OutageSegment, Reason, Why, reason};
 use crate::record::apps::{app_of_reader, owner_of};
-use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
+use crate::record::steps::Subject;
 
 pub(crate) const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
 

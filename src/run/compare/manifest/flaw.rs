@@ -18,16 +18,16 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     let of_run = |(position, run): (u32, &RunEntry)| {
         let RunEntry {
             number,
-            variant: cell,
+            variant,
             folder,
             ..
         } = run;
         if *number != position {
             return Some(format!("run {position} is numbered {number}"));
         }
-        if *cell >= manifest.variants.len() {
+        if *variant >= manifest.variants.len() {
             return Some(format!(
-                "run {position} has variant index {cell}, but the number of variants is {}",
+                "run {position} has variant index {variant}, but the number of variants is {}",
                 manifest.variants.len()
             ));
         }

@@ -248,7 +248,7 @@ impl Manifest {
     }
 
     /// The variants to resume with: as the first release built them if their hashes match the
-    /// stored ones, otherwise `cells`.
+    /// stored ones, otherwise `variants`.
     pub(crate) fn variants_for_resume(
         &self,
         plan: &Scenario,
@@ -323,7 +323,7 @@ fn can_share(variants: &[Variant]) -> bool {
 
 /// A directory name that sorts in run order, identifies the variant, and is valid on every file
 /// system.
-fn folder_name(number: u32, cell: &str, is_control: bool) -> String {
+fn folder_name(number: u32, variant: &str, is_control: bool) -> String {
     let plain = |c: char| {
         if c.is_ascii_alphanumeric() || matches!(c, '_' | '.') {
             c
@@ -331,7 +331,7 @@ fn folder_name(number: u32, cell: &str, is_control: bool) -> String {
             '-'
         }
     };
-    let words: String = cell.chars().map(plain).collect();
+    let words: String = variant.chars().map(plain).collect();
     let words: Vec<&str> = words.split('-').filter(|word| !word.is_empty()).collect();
     let slug: String = words.join("-").chars().take(SLUG_CHARACTERS_MAX).collect();
     let parts = [

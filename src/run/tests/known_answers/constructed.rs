@@ -10,7 +10,6 @@ use crate::record::apps::{
     WireCounts,
 };
 use crate::record::broker_second::Usage;
-use crate::record::course::{RunEvent, Watched};
 use crate::record::effects::{FlowCounts, FlowLatency, FlowOutcome, FlowResult};
 use crate::record::event::{Event, Totals};
 use crate::record::groups::{
@@ -23,6 +22,7 @@ use crate::record::load_test::LoadEvent;
 use crate::record::sample::layers::succeeded;
 use crate::record::sample::scenarios::{MOVED, STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
+use crate::record::steps::{RunEvent, Watched};
 
 const PLAN: &str = "name = 'p'\ncluster = { nodes = 1 }\ntopic = [{ name = 'orders', partitions = \
                     2, replication = 1 }, { name = 'out', partitions = 1, replication = 1 \

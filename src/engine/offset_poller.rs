@@ -25,13 +25,13 @@ pub(super) struct Ends {
 
 /// Each task has its own instance, and therefore its own connections.
 #[derive(Debug)]
-pub(super) struct Witness {
+pub(super) struct OffsetPoller {
     pub(super) admin: Admin,
     pub(super) brokers: BTreeMap<BrokerId, HostPort>,
     pub(super) clock: Clock,
 }
 
-impl Witness {
+impl OffsetPoller {
     pub(super) fn new(cluster: &dyn Cluster, clock: &Clock) -> Self {
         let admin = Admin::new(
             Vec::new(),

@@ -10,7 +10,7 @@ use crate::model::{Replication, Reshape, TopicSpec};
 use crate::ordering::CollectTree;
 use crate::properties::Scope;
 
-use super::Scene;
+use super::PlanState;
 use crate::grammar::words;
 use crate::properties;
 
@@ -24,22 +24,25 @@ const COPIES_BYTES_MAX: usize = 64 << 20;
 const ROWS: &str = "list the replicas of each partition, preferred leader first, as in [1, 2]";
 
 /// Reads all sections; families are expanded.
-pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
+pub(crate) fn read(sections: &[Fields<'_>], plan_state: &mut PlanState<'_>) -> Vec<TopicSpec> {
     let mut specs = Vec::new();
     let mut copied_bytes = 0;
     for fields in sections {
-        let spec = shape(fields, Severity::Error, scene);
+        let spec = shape(fields, Severity::Error, plan_state);
         let Some(name) = fields
             .text("name")
-            .and_then(|name| words::name(&name, "name", scene.problems))
+            .and_then(|name| words::name(&name, "name", plan_state.problems))
         else {
-            scene.topics.complete = false;
+            plan_state.topics.complete = false;
             continue;
         };
         let members = members(name, fields);
-        if let Some(taken) = members.iter().find(|member| scene.topics.contains(member)) {
+        if let Some(taken) = members
+            .iter()
+            .find(|member| plan_state.topics.contains(member))
+        {
             let message = format!("topic `{taken}` already exists");
-            scene.report(
+            plan_state.report(
                 Problem::error(fields.span_of("name"), message)
                     .label("duplicate name")
                     .hint("give each topic a unique name"),
@@ -48,14 +51,14 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
         }
         let partitions = spec.as_ref().map(|spec| spec.partitions);
         for member in &members {
-            scene
+            plan_state
                 .topics
                 .set_replicas(member, spec.as_ref().map(|spec| spec.replication.count()));
         }
         if fields.has("count") {
-            scene.topics.create_family(name, &members, partitions);
+            plan_state.topics.create_family(name, &members, partitions);
         } else {
-            scene.topics.create(name, partitions);
+            plan_state.topics.create(name, partitions);
         }
         copied_bytes += spec.as_ref().map_or(0, size_in_memory) * members.len();
         let exceeded = if specs.len() + members.len() > TOPICS_MAX {
@@ -69,8 +72,8 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
             None
         };
         if let Some(message) = exceeded {
-            scene.error(fields.span_of("count"), message, "lower `count`");
-            scene.topics.complete = false;
+            plan_state.error(fields.span_of("count"), message, "lower `count`");
+            plan_state.topics.complete = false;
             break;
         }
         let spec = spec.unwrap_or_else(|| TopicSpec {
@@ -118,17 +121,17 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
 pub(crate) fn shape(
     fields: &Fields<'_>,
     severity: Severity,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<TopicSpec> {
-    let config = config(fields, "config", severity, scene);
+    let config = config(fields, "config", severity, plan_state);
     let placed = if fields.has("assignment") {
-        assignment(fields, scene)
+        assignment(fields, plan_state)
     } else {
-        factor(fields, scene)
+        factor(fields, plan_state)
     };
-    let partitions = partitions(fields, placed.as_ref(), scene);
+    let partitions = partitions(fields, placed.as_ref(), plan_state);
     if let Some(replication) = &placed {
-        check_min_in_sync(fields, &config, replication, scene);
+        check_min_in_sync(fields, &config, replication, plan_state);
     }
     Some(TopicSpec {
         name: TopicName::from(""),
@@ -144,35 +147,35 @@ pub(crate) fn config(
     fields: &Fields<'_>,
     key: &str,
     severity: Severity,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Vec<Property> {
     properties::validated(
         fields,
         properties::inline(fields, key, Scope::Topic),
         Scope::Topic,
-        &scene.kafka,
+        &plan_state.kafka,
         severity,
     )
 }
 
 /// Reads the settings that `recreate-topic` changes; `None` if they are invalid.
-pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
-    let config = config(fields, "config", Severity::Warning, scene);
+pub(crate) fn reshape(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Reshape> {
+    let config = config(fields, "config", Severity::Warning, plan_state);
     let replication = if fields.has("assignment") {
-        Some(assignment(fields, scene)?)
+        Some(assignment(fields, plan_state)?)
     } else if fields.has("replication") {
-        Some(factor(fields, scene)?)
+        Some(factor(fields, plan_state)?)
     } else {
         None
     };
     let partitions = match (&replication, fields.has("partitions")) {
         (Some(Replication::Assignment(_)), _) | (_, true) => {
-            Some(partitions(fields, replication.as_ref(), scene)?)
+            Some(partitions(fields, replication.as_ref(), plan_state)?)
         }
         _ => None,
     };
     if let Some(replication) = &replication {
-        check_min_in_sync(fields, &config, replication, scene);
+        check_min_in_sync(fields, &config, replication, plan_state);
     }
     Some(Reshape {
         partitions,
@@ -181,29 +184,29 @@ pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape>
     })
 }
 
-fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
+fn factor(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Replication> {
     let factor = u16::try_from(fields.integer("replication")?).ok()?;
-    let brokers = scene.nodes.brokers().len();
+    let brokers = plan_state.nodes.brokers().len();
     if brokers > 0 && usize::from(factor) > brokers {
         let message = format!(
             "replication factor {factor} is too high for {}",
             counted(brokers, "broker")
         );
-        return scene.reject(
+        return plan_state.reject(
             fields.span_of("replication"),
             message,
-            scene.describe_nodes(),
+            plan_state.describe_nodes(),
         );
     }
     Some(Replication::Factor(factor))
 }
 
-fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
+fn assignment(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Replication> {
     let rows = fields.integer_lists("assignment")?;
     let mut partitions: Vec<Vec<BrokerId>> = Vec::new();
     let mut is_valid = !rows.is_empty();
     if rows.is_empty() {
-        scene.error(
+        plan_state.error(
             fields.span_of("assignment"),
             "`assignment` must not be empty",
             "for example `assignment = [[1, 2], [2, 1]]`",
@@ -217,10 +220,10 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
                  this one has {}",
                 row.value.len()
             );
-            scene.error(row.span.clone(), message, ROWS);
+            plan_state.error(row.span.clone(), message, ROWS);
             is_valid = false;
         }
-        match replicas(row, scene) {
+        match replicas(row, plan_state) {
             Some(brokers) => partitions.push(brokers),
             None => is_valid = false,
         }
@@ -229,18 +232,25 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 }
 
 /// Reads one partition's replicas: at least one, all distinct, and all existing brokers.
-pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
-    let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
+pub(crate) fn replicas(
+    row: &At<Vec<At<u64>>>,
+    plan_state: &PlanState<'_>,
+) -> Option<Vec<BrokerId>> {
+    let brokers: Vec<BrokerId> = row
+        .value
+        .iter()
+        .filter_map(|id| plan_state.broker(id))
+        .collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect_tree();
     if row.value.is_empty() {
-        return scene.reject(
+        return plan_state.reject(
             row.span.clone(),
             "a partition requires at least one replica",
             ROWS,
         );
     }
     if distinct.len() < row.value.len() {
-        return scene.reject(
+        return plan_state.reject(
             row.span.clone(),
             "a partition cannot have two replicas on the same broker",
             ROWS,
@@ -249,7 +259,11 @@ pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<
     (brokers.len() == row.value.len()).then_some(brokers)
 }
 
-fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'_>) -> Option<u32> {
+fn partitions(
+    fields: &Fields<'_>,
+    placed: Option<&Replication>,
+    plan_state: &PlanState<'_>,
+) -> Option<u32> {
     let given = fields
         .integer("partitions")
         .and_then(|partitions| u32::try_from(partitions).ok());
@@ -259,14 +273,14 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
                 fields.span.clone(),
                 "a topic requires `partitions` or `assignment`",
             );
-            scene.report(problem.hint("for example `partitions = 6`").absent());
+            plan_state.report(problem.hint("for example `partitions = 6`").absent());
         }
         return given;
     };
     let assigned = u32::try_from(rows.len()).ok()?;
     if let Some(given) = given.filter(|given| *given != assigned) {
         let message = format!("`partitions` = {given}, but `assignment` has {assigned}");
-        scene.error(
+        plan_state.error(
             fields.span_of("partitions"),
             message,
             "remove `partitions`; `assignment` determines the partition count",
@@ -281,7 +295,7 @@ fn check_min_in_sync(
     fields: &Fields<'_>,
     config: &[Property],
     replication: &Replication,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) {
     let replicas = replication.count();
     let own = config
@@ -293,7 +307,7 @@ fn check_min_in_sync(
             Ok(min_isr) if min_isr > 0 => (Some(min_isr), property.value_span),
             _ => {
                 let message = "`min.insync.replicas` must be an integer of at least 1";
-                scene.error(
+                plan_state.error(
                     property.value_span,
                     message,
                     "for example `\"min.insync.replicas\" = 2`",
@@ -302,7 +316,7 @@ fn check_min_in_sync(
             }
         },
         None => (
-            scene.min_in_sync_replicas,
+            plan_state.min_in_sync_replicas,
             fields.span_of(if fields.has("assignment") {
                 "assignment"
             } else {
@@ -321,6 +335,7 @@ fn check_min_in_sync(
             span,
             format!("{message}, so Kafka requires only {replicas}"),
         );
-        scene.report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
+        plan_state
+            .report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
     }
 }

@@ -1,4 +1,4 @@
-//! The [`Witness`]'s polls for `[[consumer-groups]]`.
+//! The [`OffsetPoller`]'s polls for `[[consumer-groups]]`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,14 +6,14 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::group::Group;
-use crate::engine::witness::{POLL_INTERVAL, Witness};
+use crate::engine::offset_poller::{OffsetPoller, POLL_INTERVAL};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{AdminError, KeyType};
 
 /// A new cluster must first create and load `__consumer_offsets`.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
 
-impl Witness {
+impl OffsetPoller {
     /// Chooses the group ID and commits offset 0, so that the group starts like one that has been
     /// running.
     ///

@@ -1,4 +1,4 @@
-//! The [`Witness`]'s polls for applications. It polls the topics and groups that the proxy has seen
+//! The [`OffsetPoller`]'s polls for applications. It polls the topics and groups that the proxy has seen
 //! so far.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::sleep;
 
 use super::app::App;
-use crate::engine::witness::{Ends, POLL_INTERVAL, Witness};
+use crate::engine::offset_poller::{Ends, OffsetPoller, POLL_INTERVAL};
 use crate::ids::{BrokerId, GroupProtocol, HostPort, TopicName};
 use crate::judge::{Input, LeaderPoll, LogOffsets};
 use crate::kafka::admin::{AdminError, End, GroupView, KeyType, TopicView};
@@ -31,7 +31,7 @@ const PROBE_IDS: [&str; 5] = [
     "chaos-ready-4",
 ];
 
-impl Witness {
+impl OffsetPoller {
     /// Waits until these brokers issue producer IDs, and groups and transactions have coordinators.
     /// A client that meets a cluster which is still loading takes other paths than it does in
     /// production.

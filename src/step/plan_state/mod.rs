@@ -30,7 +30,7 @@ const EXPANDED_MAX: usize = 2_000_000;
 /// What the plan's cluster and topics look like when a step begins, as far as the earlier steps
 /// show it. Steps are checked against it, and report their problems to it.
 #[derive(Debug)]
-pub(crate) struct Scene<'p> {
+pub(crate) struct PlanState<'p> {
     pub(crate) problems: &'p Collector,
     /// The offset of each line feed in the plan.
     line_ends: Vec<usize>,
@@ -81,7 +81,7 @@ pub(crate) struct TopicStates {
     pub(crate) complete: bool,
 }
 
-impl<'p> Scene<'p> {
+impl<'p> PlanState<'p> {
     pub(crate) fn new(
         problems: &'p Collector,
         text: &str,

@@ -1,5 +1,4 @@
-//! The course of a run as typed values: what each step does and to what, and why the run ended
-//! early.
+//! What each step of a run does and to what, and why the run ended early, as typed values.
 //!
 //! The stored format has some of them in a [`RunEvent`] before the event that they belong to.
 //! `join` puts them together when it is read.

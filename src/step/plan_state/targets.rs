@@ -5,7 +5,7 @@ use crate::grammar::raw::{At, Fields, IdOrText};
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
 use crate::model::{Coordinator, Rack, Target};
 
-use super::Scene;
+use super::PlanState;
 use crate::grammar::words;
 
 /// Roles that need no partition.
@@ -32,52 +32,64 @@ pub(crate) const ROLE_PATTERN: &str = r"^(controller|random|all|leader-of\([A-Za
 pub(crate) const SENDER_PATTERN: &str = r"^(clients|controller|random|leader-of\([A-Za-z0-9._-]+\)|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
 
 /// A node or a role under `key`. Dedicated controllers are accepted.
-pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
-    id_or_role(key, fields, scene, |id| scene.node(id).map(Target::Node))
+pub(crate) fn node_or_role(
+    key: &str,
+    fields: &Fields<'_>,
+    plan_state: &PlanState<'_>,
+) -> Option<Target> {
+    id_or_role(key, fields, plan_state, |id| {
+        plan_state.node(id).map(Target::Node)
+    })
 }
 
-pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
-    id_or_role(key, fields, scene, |id| scene.broker(id).map(Target::Node))
+pub(crate) fn broker_or_role(
+    key: &str,
+    fields: &Fields<'_>,
+    plan_state: &PlanState<'_>,
+) -> Option<Target> {
+    id_or_role(key, fields, plan_state, |id| {
+        plan_state.broker(id).map(Target::Node)
+    })
 }
 
 /// `broker = ...` or `node = ...`.
-pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn read(fields: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Target> {
     if fields.has("node") {
         let id = At {
             value: fields.integer("node")?,
             span: fields.span_of("node"),
         };
-        return scene.node(&id).map(Target::Node);
+        return plan_state.node(&id).map(Target::Node);
     }
-    id_or_role("broker", fields, scene, |id| broker(id, scene))
+    id_or_role("broker", fields, plan_state, |id| broker(id, plan_state))
 }
 
 fn id_or_role(
     key: &str,
     fields: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
     by_id: impl FnOnce(&At<u64>) -> Option<Target>,
 ) -> Option<Target> {
     let At { value, span } = fields.target(key)?;
     match value {
         IdOrText::Id(value) => by_id(&At { value, span }),
-        IdOrText::Text(value) => role(&At { value, span }, scene),
+        IdOrText::Text(value) => role(&At { value, span }, plan_state),
     }
 }
 
-fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
-    let node = scene.node(id)?;
-    if !scene.is_broker(node) {
+fn broker(id: &At<u64>, plan_state: &PlanState<'_>) -> Option<Target> {
+    let node = plan_state.node(id)?;
+    if !plan_state.is_broker(node) {
         let message = format!(
             "node {node} is a {}, not a broker",
-            scene.nodes.dedicated_role()
+            plan_state.nodes.dedicated_role()
         );
-        let it = if scene.nodes.uses_zookeeper {
+        let it = if plan_state.nodes.uses_zookeeper {
             "server"
         } else {
             "controller"
         };
-        return scene.reject(
+        return plan_state.reject(
             id.span.clone(),
             message,
             format!("to target the {it}, use `node = {node}`"),
@@ -86,24 +98,24 @@ fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
     Some(Target::Node(node))
 }
 
-fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+fn role(text: &At<&str>, plan_state: &PlanState<'_>) -> Option<Target> {
     if let Some((_, target)) = PLAIN_ROLES.iter().find(|(name, _)| *name == text.value) {
         return Some(target.clone());
     }
     if let Some(role) = Coordinator::parse(text.value) {
-        return scene
+        return plan_state
             .has_coordinator(&role, text)
             .then_some(Target::Coordinator(role));
     }
     if let Some(name) = Rack::parse(text.value) {
-        return rack(name, text, scene);
+        return rack(name, text, plan_state);
     }
     let argument = text
         .value
         .strip_prefix("leader-of(")
         .and_then(|rest| rest.strip_suffix(')'));
     if let Some(topic) = argument.filter(|argument| !argument.contains('/')) {
-        scene.topic(&At {
+        plan_state.topic(&At {
             value: topic,
             span: text.span.clone(),
         })?;
@@ -111,17 +123,17 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
     match words::call(text.value) {
         Some(("leader-of", topic, partition)) => {
-            existing_partition(topic, partition, text, scene).map(Target::LeaderOf)
+            existing_partition(topic, partition, text, plan_state).map(Target::LeaderOf)
         }
         Some(("follower-of", topic, partition)) => {
-            existing_partition(topic, partition, text, scene).map(Target::FollowerOf)
+            existing_partition(topic, partition, text, plan_state).map(Target::FollowerOf)
         }
         _ => {
             let problem = Problem::error(
                 text.span.clone(),
                 format!("\"{}\" is not a node ID or a role", text.value),
             );
-            scene.report(match text.value.trim().parse::<u32>() {
+            plan_state.report(match text.value.trim().parse::<u32>() {
                 Ok(id) => problem.hint(format!("write the node ID without quotes: `{id}`")),
                 Err(_) => problem.did_you_mean(text.value, ROLES),
             });
@@ -130,10 +142,10 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
 }
 
-fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+fn rack(name: &str, source: &At<&str>, plan_state: &PlanState<'_>) -> Option<Target> {
     let span = source.span.clone();
-    if scene.racks.is_empty() {
-        return scene.reject(
+    if plan_state.racks.is_empty() {
+        return plan_state.reject(
             span,
             "the cluster has no racks",
             "add `racks = [\"a\", \"b\", \"c\"]` to [cluster]",
@@ -141,17 +153,17 @@ fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
     let rack = Rack {
         name: name.to_owned(),
-        all: scene.racks.clone(),
+        all: plan_state.racks.clone(),
     };
     if !rack.all.contains(&rack.name) {
-        scene.report(
+        plan_state.report(
             Problem::error(span, format!("unknown rack `{name}`"))
                 .did_you_mean(name, rack.all.iter().map(String::as_str)),
         );
         return None;
     }
-    if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
-        return scene.reject(
+    if plan_state.layout.is_some() && rack.select(plan_state.nodes.brokers()).is_empty() {
+        return plan_state.reject(
             span,
             format!("rack `{name}` has no broker at this step"),
             "racks are assigned in turn; add more brokers",
@@ -164,7 +176,7 @@ pub(crate) fn existing_partition(
     topic: &str,
     partition: u32,
     source: &At<&str>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<TopicPartition> {
     let name = At {
         value: topic,
@@ -176,8 +188,8 @@ pub(crate) fn existing_partition(
             span: source.span.clone(),
         },
         &name,
-        scene.topic(&name)?,
-        scene,
+        plan_state.topic(&name)?,
+        plan_state,
     )?;
     Some(TopicPartition {
         topic: topic.into(),
@@ -188,13 +200,13 @@ pub(crate) fn existing_partition(
 /// `topic` and `partition`; `None` for the partition means all.
 pub(crate) fn partitions(
     arguments: &Fields<'_>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<(TopicName, Option<PartitionIndex>)> {
     let partition = arguments.partition_or_all("partition");
     let topic = arguments.text("topic")?;
-    let count = scene.topic(&topic)?;
+    let count = plan_state.topic(&topic)?;
     let partition = if let Some(partition) = partition? {
-        Some(existing(&partition, &topic, count, scene)?)
+        Some(existing(&partition, &topic, count, plan_state)?)
     } else {
         None
     };
@@ -206,7 +218,7 @@ pub(crate) fn existing(
     partition: &At<u64>,
     topic: &At<&str>,
     partitions: Option<u32>,
-    scene: &Scene<'_>,
+    plan_state: &PlanState<'_>,
 ) -> Option<PartitionIndex> {
     if let Some(partitions) =
         partitions.filter(|partitions| partition.value >= u64::from(*partitions))
@@ -215,7 +227,7 @@ pub(crate) fn existing(
             "topic `{}` has no partition {} at this step",
             topic.value, partition.value
         );
-        return scene.reject(
+        return plan_state.reject(
             partition.span.clone(),
             message,
             format!("it has partitions 0 to {}", partitions.saturating_sub(1)),

@@ -27,12 +27,12 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Keeps one idle connection to a broker, and reconnects whenever it ends.
 #[derive(Debug, Default)]
-pub(super) struct Sentinel {
+pub(super) struct RefusalDetector {
     is_refusing: watch::Sender<bool>,
     recheck: Notify,
 }
 
-impl Sentinel {
+impl RefusalDetector {
     pub(super) fn spawn(broker: HostPort) -> Rc<Self> {
         let this = Rc::new(Self::default());
         spawn_local(Rc::clone(&this).monitor(broker));

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Scene;
+use super::PlanState;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::model::Coordinator;
 use crate::ordering::CollectTree;
-use crate::record::course::NodeEffect;
+use crate::record::steps::NodeEffect;
 
 #[derive(Debug, Default)]
 pub(crate) struct MemberStates {
@@ -64,7 +64,7 @@ impl MemberStates {
     }
 }
 
-impl Scene<'_> {
+impl PlanState<'_> {
     /// The states of a group's members, or a problem.
     pub(crate) fn group(&self, name: &At<&str>) -> Option<Vec<NodeEffect>> {
         let groups = &self.members.groups;
