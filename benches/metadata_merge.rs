@@ -93,11 +93,11 @@ fn partial(criterion: &mut Criterion) {
         machine.add_topic(&name, NOW);
         let request = machine.next_request(NOW);
         assert!(!request.full, "one new topic calls for a partial update");
-        let one = response(std::iter::once((name, PARTITIONS_PER_TOPIC)));
+        let one_topic = response(std::iter::once((name, PARTITIONS_PER_TOPIC)));
         group.bench_function(BenchmarkId::from_parameter(partitions), |bench| {
             let accept =
                 |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
-            bench.iter_batched(|| one.clone(), accept, BatchSize::LargeInput);
+            bench.iter_batched(|| one_topic.clone(), accept, BatchSize::LargeInput);
         });
     }
     group.finish();

@@ -11,16 +11,16 @@ pub(crate) trait Order<T> {
     fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
     fn order_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
-        self.order_by(|one, other| key(one).cmp(&key(other)));
+        self.order_by(|left, other| key(left).cmp(&key(other)));
     }
 }
 
 impl<T> Order<T> for [T] {
     fn order_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
-        let sources = sorted_positions(self.len(), &mut |one, other| {
-            compare(&self[one], &self[other])
+        let sources = sorted_positions(self.len(), &mut |left, other| {
+            compare(&self[left], &self[other])
         });
-        permute(sources, &mut |one, other| self.swap(one, other));
+        permute(sources, &mut |left, other| self.swap(left, other));
     }
 }
 
@@ -29,7 +29,7 @@ fn sorted_positions(
     compare: &mut dyn FnMut(usize, usize) -> Ordering,
 ) -> Vec<usize> {
     let mut positions = Vec::from_iter(0..length);
-    positions.sort_by(|one, other| compare(*one, *other));
+    positions.sort_by(|left, other| compare(*left, *other));
     positions
 }
 

@@ -16,7 +16,7 @@ impl<K, V> Default for SortedMap<K, V> {
 impl<K: Ord, V> SortedMap<K, V> {
     #[inline]
     fn position(&self, key: &K) -> Result<usize, usize> {
-        self.0.binary_search_by(|(own, _)| own.cmp(key))
+        self.0.binary_search_by(|(entry_key, _)| entry_key.cmp(key))
     }
 
     #[inline]

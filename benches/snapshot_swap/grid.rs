@@ -198,7 +198,7 @@ fn show(rows: &[Row]) {
         if !shown.insert(key(row)) {
             continue;
         }
-        let of = |metric: fn(&Row) -> Option<f64>| {
+        let spread = |metric: fn(&Row) -> Option<f64>| {
             Spread::of(
                 rows.iter()
                     .filter(|other| key(other) == key(row))
@@ -209,12 +209,12 @@ fn show(rows: &[Row]) {
         let text = |value: Option<f64>| {
             value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"))
         };
-        let cpu = text(of(|row| row.cpu_ns));
-        let wall = text(of(|row| Some(row.wall_ns)));
-        let swap = text(of(|row| row.swap_ns));
-        let achieved = of(|row| row.swaps_per_second_achieved)
+        let cpu = text(spread(|row| row.cpu_ns));
+        let wall = text(spread(|row| Some(row.wall_ns)));
+        let swap = text(spread(|row| row.swap_ns));
+        let achieved = spread(|row| row.swaps_per_second_achieved)
             .map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
-        let times = of(|row| row.cpu_ns).zip(of(|row| Some(row.wall_ns)));
+        let times = spread(|row| row.cpu_ns).zip(spread(|row| Some(row.wall_ns)));
         let remark =
             if times.is_some_and(|(cpu, wall)| swap_rows::took_turns(row.readers, cpu, wall)) {
                 "  not in parallel"

@@ -78,8 +78,8 @@ fn print_ratios(totals: &Totals) {
             .map(|sum| sum.cpu_ns as f64 / sum.reads as f64)
     };
     let cell = |strategy, case| match (cost(strategy, case), cost(OURS, case)) {
-        (Some(own), Some(ours)) => format!("{own:.1} ns {:>6.1}x", own / ours),
-        (Some(own), None) => format!("{own:.1} ns"),
+        (Some(variant_ns), Some(ours)) => format!("{variant_ns:.1} ns {:>6.1}x", variant_ns / ours),
+        (Some(variant_ns), None) => format!("{variant_ns:.1} ns"),
         (None, _) => "-".to_owned(),
     };
     let headings = CASES.map(|(_, readers, swaps)| format!("{readers} reading, {swaps} swaps/s"));

@@ -221,9 +221,9 @@ mod tests {
             [reader.warmup, reader.baseline, reader.after].map(|window| window.unwrap().count),
             [99, 990, 198]
         );
-        let of = |window| consumers.named(None).next().unwrap().records(&window);
+        let records_in = |window| consumers.named(None).next().unwrap().records(&window);
         assert_eq!(
-            [NamedWindow::Baseline, NamedWindow::After, NamedWindow::Run].map(of),
+            [NamedWindow::Baseline, NamedWindow::After, NamedWindow::Run].map(records_in),
             [1_000, 200, 1_300]
         );
         assert_eq!(

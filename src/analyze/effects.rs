@@ -293,8 +293,8 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
         before_start_until_ms,
     } = outcome;
     let mut unknown = Vec::from_iter(unknown.into_iter().map(String::from));
-    let own = || all_apps.iter().filter(|app| apps.contains(&app.name));
-    let halted = own().find_map(|app| Some((app, halt(app)?)));
+    let flow_apps = || all_apps.iter().filter(|app| apps.contains(&app.name));
+    let halted = flow_apps().find_map(|app| Some((app, halt(app)?)));
     // The application's own reason decides the run, so this is no further one.
     let unchecked = halted
         .filter(|_| counts.unread > Some(0))
@@ -310,7 +310,7 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
         0
     };
     // The audit and the check of skipped records judge what they have found.
-    let lost_otherwise = own()
+    let lost_otherwise = flow_apps()
         .map(|app| {
             app.audit
                 .lost
@@ -328,10 +328,10 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
         ));
     }
     let is_lag =
-        halted.is_none() && own().all(|app| app.exits.is_empty() || !app.running.is_empty());
+        halted.is_none() && flow_apps().all(|app| app.exits.is_empty() || !app.running.is_empty());
     let may_be_filter = may_be_filter
         && halted.is_none()
-        && !own().any(may_have_lost_outputs)
+        && !flow_apps().any(may_have_lost_outputs)
         && is_unrelated_to_steps(&findings, incidents);
     let findings = attribute(findings, &apps, incidents, all_apps);
     let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);

@@ -145,12 +145,14 @@ impl Analysis {
                 .filter(|(key, sum)| key.is_failure() && is_during(sum)),
         );
         let led_to_failure = |(key, sum): &(&ErrorKey, &ErrorSum)| {
-            let mut own = failures
+            let mut group_failures = failures
                 .iter()
                 .filter(|(failure, _)| failure.group == key.group);
             key.is_retry()
-                && own.clone().all(|(failure, _)| failure.code != key.code)
-                && own.any(|(_, failed)| {
+                && group_failures
+                    .clone()
+                    .all(|(failure, _)| failure.code != key.code)
+                && group_failures.any(|(_, failed)| {
                     (sum.first_us..=sum.last_us + LAST_RETRY_US).contains(&failed.first_us)
                 })
         };
@@ -171,9 +173,13 @@ impl Analysis {
                 .consumer_groups()
                 .iter()
                 .find(|group| group.name == consumer.name && !group.is_app);
-            let has_failed = group.is_some_and(|of| {
-                of.totals.commit_failures > 0
-                    || of.history.pauses.iter().any(|(_, pause)| pause.is_hang())
+            let has_failed = group.is_some_and(|group| {
+                group.totals.commit_failures > 0
+                    || group
+                        .history
+                        .pauses
+                        .iter()
+                        .any(|(_, pause)| pause.is_hang())
             });
             let from_second = consumer
                 .last_read

@@ -124,11 +124,13 @@ impl Expected {
 
     /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
     pub(crate) fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
-        let own = Self {
+        let for_group = Self {
             group: Some(group.to_owned()),
             ..self.clone()
         };
-        self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
+        self.group.is_none()
+            && self.is_upper_bound()
+            && for_group.check(measured).met == Some(false)
     }
 
     pub(crate) fn is_upper_bound(&self) -> bool {

@@ -184,10 +184,12 @@ impl Detector {
             .collect();
         due.order_by_key(|(since_us, ..)| *since_us);
         for (since_us, node, kind, why) in due {
-            let own = self.moves.extract_if(.., |moved| {
+            let node_moves = self.moves.extract_if(.., |moved| {
                 moved.from == node && moved.time_us >= since_us - SHUTDOWN_US
             });
-            let began_us = own.map(|moved| moved.time_us).fold(since_us, i64::min);
+            let began_us = node_moves
+                .map(|moved| moved.time_us)
+                .fold(since_us, i64::min);
             self.report_moves(began_us);
             self.report(kind, node.to_string(), vec![node], began_us, why);
         }

@@ -159,7 +159,8 @@ impl Meters {
     pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {
-                let version = |of: &str| run.versions.get(of).cloned().unwrap_or_default();
+                let version =
+                    |component: &str| run.versions.get(component).cloned().unwrap_or_default();
                 let labels = [
                     ("run_id", run.run_id.clone()),
                     ("plan", run.plan.clone()),

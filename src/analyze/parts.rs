@@ -156,7 +156,7 @@ mod tests {
             .child(4, Some(1), Some(1), "wait", "isr-full", 18_000)
             .child(5, None, None, "stop", "3", 30_000);
         let parts = parts(&stream);
-        let of = |second| {
+        let part_at = |second| {
             (
                 parts.of(second).name(),
                 parts.of(second).step().map_or(0, |step| step.0),
@@ -176,7 +176,7 @@ mod tests {
             (99, ("step", 5)),
         ];
         for (second, expected) in table {
-            assert_eq!(of(second), expected, "{second}");
+            assert_eq!(part_at(second), expected, "{second}");
         }
         assert_eq!(parts.merged_steps(), 0);
     }

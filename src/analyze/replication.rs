@@ -155,17 +155,19 @@ impl Replication {
             ControllerChange::BrokerChanged(state) | ControllerChange::BrokerRegistered(state) => {
                 let broker = state.broker;
                 if state.is_fenced || state.in_controlled_shutdown {
-                    return self.pending.retain(|(_, of)| *of != broker);
+                    return self
+                        .pending
+                        .retain(|(_, pending_broker)| *pending_broker != broker);
                 }
-                let lags = |of: &PartitionState| {
-                    of.leader.is_some()
-                        && of.replicas.contains(&broker)
-                        && !of.isr.contains(&broker)
+                let lags = |partition: &PartitionState| {
+                    partition.leader.is_some()
+                        && partition.replicas.contains(&broker)
+                        && !partition.isr.contains(&broker)
                 };
                 let lagging = Vec::from_iter(
                     self.partitions
                         .iter()
-                        .filter(|(_, of)| lags(of))
+                        .filter(|(_, partition)| lags(partition))
                         .map(|(name, _)| name.clone()),
                 );
                 for name in lagging {
@@ -278,16 +280,16 @@ impl Replication {
             .filter(|second| during.contains(&second.at_us))
         {
             for &broker in followers.union(leaders) {
-                let one = all.entry(broker).or_insert(SlowReplica {
+                let replica = all.entry(broker).or_insert(SlowReplica {
                     broker,
                     as_follower: 0,
                     as_leader: 0,
                 });
-                one.as_follower += usize::from(followers.contains(&broker));
-                one.as_leader += usize::from(leaders.contains(&broker));
+                replica.as_follower += usize::from(followers.contains(&broker));
+                replica.as_leader += usize::from(leaders.contains(&broker));
             }
         }
-        let count = |one: &SlowReplica| one.as_follower + one.as_leader;
+        let count = |replica: &SlowReplica| replica.as_follower + replica.as_leader;
         let third = (during.end.abs_diff(during.start) / SECOND_US.unsigned_abs() / 3) as usize;
         let most = all
             .values()

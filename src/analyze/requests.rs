@@ -146,7 +146,7 @@ impl GroupRequests {
         // A client that gives no reasons may still report every request.
         let reports_each =
             has_details || is_counted && self.by_outcome.values().sum::<u64>() == sum(&by_reason);
-        let counts = |of: fn(&ByReason) -> u64| spread(self.clients().flatten().map(of));
+        let counts = |field: fn(&ByReason) -> u64| spread(self.clients().flatten().map(field));
         RequestFinding {
             total: is_counted.then(|| sum(&by_reason)),
             by_reason,

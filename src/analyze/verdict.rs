@@ -295,7 +295,7 @@ impl CheckSubject<'_> {
     }
 
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
-        let one = match self {
+        let name = match self {
             Self::Producers(group, _) => Some(group.name.as_str()),
             Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
             Self::Records(name) => Some(name),
@@ -330,7 +330,7 @@ impl CheckSubject<'_> {
             | Self::Member(..)
             | Self::Step(_) => None,
         };
-        Vec::from_iter(one.map(str::to_owned))
+        Vec::from_iter(name.map(str::to_owned))
     }
 }
 
@@ -446,7 +446,8 @@ pub(super) struct Reason {
 
 impl Reason {
     fn concerns(&self, client: &str) -> bool {
-        self.code.class.invalidates_run() || self.clients.iter().any(|own| own == client)
+        self.code.class.invalidates_run()
+            || self.clients.iter().any(|concerned| concerned == client)
     }
 }
 
@@ -540,7 +541,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass
 /// if a step failed or the run ended early, because it was not exposed to the whole plan.
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
-    let mut own = Judgement::of(
+    let mut judgement = Judgement::of(
         all.iter()
             .filter(|reason| reason.concerns(name))
             .cloned()
@@ -549,12 +550,13 @@ fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
     let is_cut_short =
         evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if let Some(why) = apps::not_exposed(evidence)
-        && (own.verdict == Verdict::Pass || (is_cut_short && own.verdict != Verdict::Fail))
+        && (judgement.verdict == Verdict::Pass
+            || (is_cut_short && judgement.verdict != Verdict::Fail))
     {
-        own.verdict = Verdict::Unknown;
+        judgement.verdict = Verdict::Unknown;
         let text = format!("`{name}` was not exposed to the whole plan: {why}");
         let clients = vec![name.to_owned()];
-        own.reasons.insert(
+        judgement.reasons.insert(
             0,
             Reason {
                 code: NOT_EXPOSED,
@@ -566,5 +568,5 @@ fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
             },
         );
     }
-    own
+    judgement
 }

@@ -41,7 +41,7 @@ fn identical(seen: &[(&TopicName, &AppRecords)], selected: impl Fn(&Hashes) -> V
         hashes.sort_unstable();
         hashes.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
     };
-    seen.chunk_by(|one, next| one.0 == next.0)
+    seen.chunk_by(|previous, next| previous.0 == next.0)
         .map(of_topic)
         .sum()
 }
@@ -465,13 +465,15 @@ impl AppAuditor {
     }
 
     fn audit(&self, claims: &AppClaims, seen: &[(&TopicName, &AppRecords)]) -> AppAudit {
-        let sum = |of: fn(&AppRecords) -> u64| seen.iter().map(|(_, seen)| of(seen)).sum::<u64>();
-        let acknowledged = |one: &PartitionClaims| {
-            one.acknowledged
+        let sum =
+            |field: fn(&AppRecords) -> u64| seen.iter().map(|(_, seen)| field(seen)).sum::<u64>();
+        let acknowledged = |claims: &PartitionClaims| {
+            claims
+                .acknowledged
                 .values()
                 .map(|(records, _)| u64::from(*records))
                 .sum::<u64>()
-                + one.displaced
+                + claims.displaced
         };
         let acknowledged: u64 = claims.partitions.values().map(acknowledged).sum();
         let identical_records = (claims.records <= RECORDS_MAX)
@@ -507,10 +509,10 @@ impl AppAuditor {
                 .values()
                 .filter(|other| !std::ptr::eq(*other, claims))
         };
-        let is_shared = |(topic, own): (&TopicName, &FxHashMap<u64, ReportedValue>)| {
+        let is_shared = |(topic, values): (&TopicName, &FxHashMap<u64, ReportedValue>)| {
             others()
                 .filter_map(|other| other.reported.get(topic))
-                .any(|other| own.keys().any(|hash| other.contains_key(hash)))
+                .any(|other| values.keys().any(|hash| other.contains_key(hash)))
         };
         let mut copies: FxHashMap<(&TopicName, u64), u64> = FxHashMap::default();
         for key in seen

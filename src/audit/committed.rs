@@ -196,18 +196,18 @@ impl CommittedReader {
     async fn leader_of(
         &self,
         admin: &Admin,
-        of: &TopicPartition,
+        topic_partition: &TopicPartition,
     ) -> Result<(Caller, FetchPosition), String> {
         let TopicPartition {
             topic: name,
             partition,
-        } = of.clone();
+        } = topic_partition.clone();
         let view = describe(admin, &name)
             .await?
             .ok_or("its topic was deleted")?;
         let led = view
             .partition(partition)
-            .and_then(|of| Some((self.brokers.get(&of.leader?)?, of.leader_epoch)));
+            .and_then(|state| Some((self.brokers.get(&state.leader?)?, state.leader_epoch)));
         let (leader, leader_epoch) = led.ok_or("it has no leader")?;
         let caller = Caller::new(
             leader.clone(),
@@ -237,11 +237,11 @@ impl CommittedReader {
     async fn read_hidden(
         &self,
         admin: &Admin,
-        of: &TopicPartition,
+        topic_partition: &TopicPartition,
         offsets: Range<i64>,
         visit: &mut Visit<'_>,
     ) -> Result<(), String> {
-        let (mut caller, mut position) = self.leader_of(admin, of).await?;
+        let (mut caller, mut position) = self.leader_of(admin, topic_partition).await?;
         let mut transactions = Transactions::default();
         for is_first_pass in [true, false] {
             position.from.offset = offsets.start;
@@ -262,7 +262,7 @@ impl CommittedReader {
                         && !transactions.aborted.contains(&batch.base_offset)
                     {
                         for entry in batch.entries().flatten() {
-                            let _ = visit(of, &entry);
+                            let _ = visit(topic_partition, &entry);
                         }
                     }
                 }
@@ -345,7 +345,7 @@ impl ReadCursor {
         offset: &mut i64,
         visit: &mut Visit<'_>,
     ) -> Result<(), LogError> {
-        aborted.sort_unstable_by(|one, other| other.cmp(one));
+        aborted.sort_unstable_by(|first, other| other.cmp(first));
         let mut aborting = FxHashSet::default();
         while let Some(batch) = next_unpacked(&mut log)? {
             aborting.extend(

@@ -231,12 +231,13 @@ impl AuditRead<'_> {
                 self.reading.unread.remove(&partition);
                 // The others may have grown while this one was read. A service that still runs
                 // would make it grow forever.
-                let own = |read: &PartitionFindings| {
+                let own_records = |read: &PartitionFindings| {
                     read.partition
                         .end_offset
                         .saturating_sub_unsigned(read.partition.foreign)
                 };
-                let has_grown = self.reading.read.get(&partition).map(own) != Some(own(&findings));
+                let has_grown = self.reading.read.get(&partition).map(own_records)
+                    != Some(own_records(&findings));
                 self.reading.read.insert(partition, findings);
                 has_grown
             }

@@ -72,7 +72,8 @@ impl ServiceReports {
 
     /// Drops a lost worker's reports, so that they do not block a wait.
     pub(crate) fn remove_worker(&self, worker: u32) {
-        self.reports().retain(|(_, of), _| *of != worker);
+        self.reports()
+            .retain(|(_, reporter), _| *reporter != worker);
     }
 
     pub(crate) fn has_overdue_records(&self) -> bool {

@@ -111,15 +111,15 @@ fn index(reported: &[(u32, i32, Outcomes)]) -> Index {
     let mut producers: Vec<u32> = reported.iter().map(|(producer, ..)| *producer).collect();
     producers.dedup();
     for producer in producers {
-        let of = |(_, partition, outcomes): &(u32, i32, Outcomes)| PairOutcomes {
+        let pair_outcomes = |(_, partition, outcomes): &(u32, i32, Outcomes)| PairOutcomes {
             topic: "orders".into(),
             partition: PartitionIndex(*partition),
             outcomes: outcomes.clone(),
         };
         let pairs: Vec<PairOutcomes> = reported
             .iter()
-            .filter(|(of, ..)| *of == producer)
-            .map(of)
+            .filter(|(sender, ..)| *sender == producer)
+            .map(pair_outcomes)
             .collect();
         let sent = pairs.iter().map(|pair| pair.outcomes.len()).sum();
         ledger.enter(ProducerEntry {
@@ -578,7 +578,7 @@ fn audit_of(log: Log, start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)]))
     let mut log = log.bytes.freeze();
     let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
     let mut apps = AppAuditor::default();
-    let of = orders(0);
+    let partition = orders(0);
     claim(
         apps.claims.entry("app".to_owned()).or_default(),
         &batches
@@ -586,7 +586,7 @@ fn audit_of(log: Log, start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)]))
             .map(|batch| (batch.base_offset, batch.fingerprint))
             .collect::<Vec<_>>(),
     );
-    let mut check = apps.check(&of, start);
+    let mut check = apps.check(&partition, start);
     for batch in batches.iter().filter(|batch| batch.base_offset >= start) {
         check.batch(batch);
     }

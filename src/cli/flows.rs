@@ -181,7 +181,7 @@ impl FlowArgs {
                 .chain(
                     options
                         .into_iter()
-                        .filter_map(|(key, of)| Some((key, of.as_ref()?))),
+                        .filter_map(|(key, option)| Some((key, option.as_ref()?))),
                 );
             text += "\n[[flow]]\n";
             text.extend(

@@ -140,7 +140,7 @@ fn with_headings(mut command: Command) -> Command {
     let is_unusual = |option: &Arg| {
         usual
             .zip(name_of(option))
-            .is_some_and(|(usual, name)| usual.split(' ').all(|one| one != name))
+            .is_some_and(|(usual, name)| usual.split(' ').all(|usual_name| usual_name != name))
     };
     let command = command.mut_args(|option| {
         let is_hidden = is_unusual(&option);
@@ -201,9 +201,12 @@ mod tests {
             assert!(known.contains(name), "{name}");
         }
         for (command, names) in USUAL {
-            let own = options(program.find_subcommand(command).unwrap());
+            let command_options = options(program.find_subcommand(command).unwrap());
             for name in names.split(' ') {
-                assert!(own.iter().any(|own| own == name), "{command} --{name}");
+                assert!(
+                    command_options.iter().any(|option| option == name),
+                    "{command} --{name}"
+                );
             }
         }
     }

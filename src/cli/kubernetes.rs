@@ -159,7 +159,7 @@ pub(super) fn name(text: &str) -> Result<String, &'static str> {
 }
 
 fn quantity(text: &str) -> Result<String, &'static str> {
-    let number = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
+    let number = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
     let is_unit =
         ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti"].contains(&&text[number.len()..]);
     let is_valid = is_unit && number.parse().is_ok_and(|number: f64| number > 0.0);

@@ -316,10 +316,11 @@ mod tests {
     fn json_is_an_object_of_one_run_and_a_list_of_several() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
-        let one: serde_json::Value = serde_json::from_str(&report(&[root.path()], true).1).unwrap();
+        let single: serde_json::Value =
+            serde_json::from_str(&report(&[root.path()], true).1).unwrap();
         let two: serde_json::Value =
             serde_json::from_str(&report(&[root.path(), root.path()], true).1).unwrap();
-        assert_eq!(one["verdict"], "PASS");
-        assert_eq!(two, serde_json::json!([one, one]));
+        assert_eq!(single["verdict"], "PASS");
+        assert_eq!(two, serde_json::json!([single, single]));
     }
 }

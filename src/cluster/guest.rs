@@ -410,11 +410,12 @@ impl GuestRemover {
     /// `stop_signal`, or else SIGTERM.
     pub(crate) async fn send_stop_signal(&self) -> Result<(), ClusterError> {
         let container = self.host.daemon.inspect(&self.name).await?;
-        let own = container
+        let stop_signal = container
             .config
             .and_then(|config| config.stop_signal)
             .filter(|signal| !signal.is_empty());
-        self.signal(own.as_deref().unwrap_or("SIGTERM")).await
+        self.signal(stop_signal.as_deref().unwrap_or("SIGTERM"))
+            .await
     }
 
     /// Waits until it has started. `None` if it has ended.

@@ -162,7 +162,7 @@ impl Removal<'_> {
         let outcomes = join_all(
             left.containers
                 .iter()
-                .map(|one| container(self.daemon, &one.id, true)),
+                .map(|leftover| container(self.daemon, &leftover.id, true)),
         )
         .await;
         for (container, outcome) in left.containers.iter().zip(outcomes) {

@@ -154,7 +154,7 @@ impl Leftover {
             .flatten();
         let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
         let mut all = Vec::from_iter(named.filter_map(|entry| Self::at(&entry.path())));
-        all.order_by_key(|one| (one.path.clone(), one.link.is_none()));
+        all.order_by_key(|leftover| (leftover.path.clone(), leftover.link.is_none()));
         all.dedup_by(|next, kept| next.path == kept.path);
         all
     }
@@ -210,10 +210,10 @@ impl Leftover {
     pub(crate) fn retain_of_run(all: &mut Vec<Self>, run: &str, owner: Option<&Owner>) {
         let process = all
             .iter()
-            .find(|one| one.run == run)
-            .map(|one| one.process.clone())
+            .find(|leftover| leftover.run == run)
+            .map(|leftover| leftover.process.clone())
             .or_else(|| owner.map(process_of));
-        all.retain(|one| Some(&one.process) == process.as_ref());
+        all.retain(|leftover| Some(&leftover.process) == process.as_ref());
     }
 
     /// The marker is removed last, so that a failed removal can be repeated.
@@ -293,7 +293,10 @@ mod tests {
         symlink(&copy, alias).unwrap();
         symlink(&copy, killed.join(FILES).join("link")).unwrap();
         let found = Leftover::all_in(&[root, root]);
-        assert_eq!(Vec::from_iter(found.iter().map(|one| &one.run)), ["killed"]);
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|leftover| &leftover.run)),
+            ["killed"]
+        );
         found[0].remove().unwrap();
         assert!(
             !killed.exists() && live.path().join("password").exists() && copy.join(MARKER).exists()
@@ -341,7 +344,7 @@ mod tests {
                 .map(leftover)
                 .into();
             Leftover::retain_of_run(&mut all, run, of_containers);
-            String::from_iter(all.into_iter().map(|one| one.run))
+            String::from_iter(all.into_iter().map(|leftover| leftover.run))
         };
         assert_eq!(
             [

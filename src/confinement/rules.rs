@@ -113,7 +113,7 @@ impl Rules {
             let project = named.or(caller.project.as_deref());
             self.projects
                 .iter()
-                .any(|own| Some(own.as_str()) == project)
+                .any(|allowed| Some(allowed.as_str()) == project)
         };
         delegation::of(&caller.command, &is_own_project)
     }

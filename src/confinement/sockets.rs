@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_socket_is_found_with_its_user_and_its_process() {
-        let own = std::process::id().cast_signed();
+        let own_pid = std::process::id().cast_signed();
         let listener = TcpListener::bind("0.0.0.0:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         let server = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -192,13 +192,13 @@ mod tests {
         let found = connected(client.local_addr().unwrap(), server);
         let socket = found.unwrap().unwrap();
         assert_eq!(socket.user, rustix::process::geteuid().as_raw());
-        assert!(socket.is_open_in(&[own]) && !socket.is_open_in(&[1]));
+        assert!(socket.is_open_in(&[own_pid]) && !socket.is_open_in(&[1]));
         assert!(!socket.is_of_containers(&["no-such-container".to_owned()]));
         let stranger = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
         assert_eq!(connected(server, stranger).unwrap(), None);
 
-        assert!(is_listener_of(own, server));
+        assert!(is_listener_of(own_pid, server));
         assert!(!is_listener_of(i32::MAX, server));
-        assert!(!is_listener_of(own, ([192, 0, 2, 1], port).into()));
+        assert!(!is_listener_of(own_pid, ([192, 0, 2, 1], port).into()));
     }
 }

@@ -80,7 +80,10 @@ pub(super) fn of_warnings(warnings: Vec<Warning>) -> impl Iterator<Item = Observ
         logged
             .take_all()
             .into_iter()
-            .map(move |one| Observation { count, ..one })
+            .map(move |observation| Observation {
+                count,
+                ..observation
+            })
     })
 }
 

@@ -79,11 +79,11 @@ impl OffsetPoller {
         let view = self.admin.metadata_of(listener, Some(topics)).await?;
         let mut led = Vec::<InEpoch>::new();
         for topic in &view.topics {
-            let own = topic
+            let led_partitions = topic
                 .partitions
                 .iter()
                 .filter(|view| view.leader == Some(broker));
-            led.extend(own.map(|view| {
+            led.extend(led_partitions.map(|view| {
                 (
                     TopicPartition {
                         topic: topic.name.clone(),

@@ -146,7 +146,7 @@ pub(super) fn namespace(plan: &Scenario, context: SetupContext<'_>) -> Option<Na
 
 /// Tells the user what a program can reach on an existing cluster.
 pub(super) fn reach(plan: &Scenario, title: &str) -> String {
-    let own = format!(
+    let confined = format!(
         "{title} gets the run's own topics, groups and transactional IDs under the names that it \
          uses"
     );
@@ -157,11 +157,11 @@ pub(super) fn reach(plan: &Scenario, title: &str) -> String {
     );
     if topics.is_empty() {
         format!(
-            "{own}. It reaches none of yours; `existing-topics` in [[apps]] lets it read a topic."
+            "{confined}. It reaches none of yours; `existing-topics` in [[apps]] lets it read a topic."
         )
     } else {
         format!(
-            "{own}. Of your topics, it can read only {}, and write there only with --allow-writes.",
+            "{confined}. Of your topics, it can read only {}, and write there only with --allow-writes.",
             crate::digits::listed(&topics)
         )
     }

@@ -39,7 +39,7 @@ impl Share {
         let parts = self
             .0
             .iter()
-            .filter(move |(_, (of, range))| *of == kind && !range.is_empty());
+            .filter(move |(_, (part_kind, range))| *part_kind == kind && !range.is_empty());
         parts.map(|(name, (_, range))| (name.as_str(), range.clone()))
     }
 

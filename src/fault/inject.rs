@@ -198,8 +198,8 @@ pub(crate) mod tests {
     use super::*;
     use crate::kafka::admin::{self, PartitionView};
 
-    pub(crate) fn ids(of: &[i32]) -> Vec<BrokerId> {
-        of.iter().copied().map(BrokerId).collect()
+    pub(crate) fn ids(ids: &[i32]) -> Vec<BrokerId> {
+        ids.iter().copied().map(BrokerId).collect()
     }
 
     pub(crate) fn partition(

@@ -277,10 +277,10 @@ pub(crate) fn flatten(steps: &[TimedStep]) -> Vec<&TimedStep> {
 
 /// The number of brokers that the steps add.
 pub(crate) fn joining(steps: &[TimedStep]) -> u32 {
-    let of = |step: &TimedStep| match &step.operation.work {
+    let joins_in = |step: &TimedStep| match &step.operation.work {
         Work::Join(_) => 1,
         Work::Repeat(times, steps) => joining(steps).saturating_mul(*times),
         _ => 0,
     };
-    steps.iter().map(of).fold(0, u32::saturating_add)
+    steps.iter().map(joins_in).fold(0, u32::saturating_add)
 }

@@ -115,7 +115,7 @@ impl StepRunner {
     ) -> Self {
         let probe_timeout = deployment
             .iter()
-            .map(|of| CONNECTIONS_PER_PROBE * of.connect_time())
+            .map(|deployment| CONNECTIONS_PER_PROBE * deployment.connect_time())
             .fold(PROBE_TIMEOUT, Duration::max);
         // In ZooKeeper mode only the controller accepts changes, and an added broker can become the
         // controller.

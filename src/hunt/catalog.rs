@@ -182,7 +182,7 @@ impl Profile {
         // Offsets are unstable only while a transaction commits them.
         let is_met = |needed: Precondition| {
             seen.iter()
-                .filter(|one| one.preconditions.contains(&needed))
+                .filter(|point| point.preconditions.contains(&needed))
                 .count() as u64
                 >= point.nth
                 && (needed != Precondition::StableOffsets
@@ -203,7 +203,7 @@ impl Profile {
             &Vec::from_iter(
                 self.points
                     .iter()
-                    .filter(|one| one.api == point.api && one.phase == point.phase),
+                    .filter(|other| other.api == point.api && other.phase == point.phase),
             ),
         )
     }

@@ -72,17 +72,17 @@ fn sequence(app: &App) -> Vec<Message> {
     }
     for exchange in &app.trace.exchanges {
         let at_ms = exchange.at_ms;
-        let one = &exchange.what;
-        let response = if one.has_response {
-            one.error.as_deref().unwrap_or("OK")
+        let request = &exchange.what;
+        let response = if request.has_response {
+            request.error.as_deref().unwrap_or("OK")
         } else {
             "no response"
         }
         .to_owned();
-        let is_success = one.has_response && one.error.is_none();
-        let instance = one.instance;
-        let broker = one.node.0;
-        let api = one.api.clone();
+        let is_success = request.has_response && request.error.is_none();
+        let instance = request.instance;
+        let broker = request.node.0;
+        let api = request.api.clone();
         timed.push((
             at_ms,
             Message::Exchange {
@@ -108,13 +108,13 @@ fn sequence(app: &App) -> Vec<Message> {
             },
             Message::Exchange {
                 instance: by,
-                api: of,
+                api: other_api,
                 response: got,
                 count,
                 ..
             },
         ) => {
-            let is_repeat = (instance, api, response) == (by, of, got);
+            let is_repeat = (instance, api, response) == (by, other_api, got);
             *count += usize::from(is_repeat);
             is_repeat
         }
@@ -143,7 +143,7 @@ fn folded(log: &Masked) -> Vec<String> {
         )
     };
     let lines = Vec::from_iter(log.lines().map(printable));
-    let words = |line: &String| line.replace(|one: char| one.is_ascii_digit(), "");
+    let words = |line: &String| line.replace(|character: char| character.is_ascii_digit(), "");
     let line = |same: &[String]| {
         if same.len() == 1 {
             same[0].clone()
@@ -152,7 +152,7 @@ fn folded(log: &Masked) -> Vec<String> {
         }
     };
     lines
-        .chunk_by(|one, next| words(one) == words(next))
+        .chunk_by(|previous, next| words(previous) == words(next))
         .map(line)
         .collect()
 }

@@ -164,7 +164,7 @@ impl HuntFault {
                     && request.phase == Some(ClientPhase::Rebalance),
             )
         };
-        last.is_some_and(|(one, other)| one.api == other.api && kind(one) == kind(other))
+        last.is_some_and(|(first, other)| first.api == other.api && kind(first) == kind(other))
             && self.outage() == other.outage()
             && self.needs_timeout() == other.needs_timeout()
     }
@@ -317,8 +317,8 @@ impl Trial {
             .parts
             .iter()
             .flat_map(|part| &part.fault.0)
-            .find_map(|one| {
-                if let Injection::Steps { steps } = one {
+            .find_map(|injection| {
+                if let Injection::Steps { steps } = injection {
                     Some(steps)
                 } else {
                     None

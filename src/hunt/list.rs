@@ -233,8 +233,9 @@ fn explains(suspect: &Suspect, fault: &HuntFault) -> bool {
     // A client that mishandles a fault does so in every phase, and an action does not depend on the
     // request at which it comes.
     let has = |lone: &RequestFault| {
-        let is_same = |one: &RequestFault| {
-            (one.action, &one.error) == (lone.action, &lone.error) && one.for_ms >= lone.for_ms
+        let is_same = |request: &RequestFault| {
+            (request.action, &request.error) == (lone.action, &lone.error)
+                && request.for_ms >= lone.for_ms
         };
         fault.requests().any(|request| {
             is_same(request) && (request.api == lone.api || request.action.is_outside_proxy())

@@ -20,8 +20,8 @@ enum Cause<'a> {
 impl Cause<'_> {
     fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Timeout(one), Self::Timeout(other)) => {
-                (*one.max(other) as f64) <= *one.min(other) as f64 * SAME_TIMEOUT
+            (Self::Timeout(first), Self::Timeout(other)) => {
+                (*first.max(other) as f64) <= *first.min(other) as f64 * SAME_TIMEOUT
             }
             (Self::Stop(title, why), Self::Stop(other, why_too)) => {
                 (title, why) == (other, why_too)
@@ -76,11 +76,11 @@ impl Search {
             ))
         });
         let mut merged: Vec<(Cause<'_>, String, usize)> = Vec::new();
-        let own = self
+        let remaining = self
             .suspects
             .iter()
             .filter(|suspect| self.finding_of(suspect).is_none());
-        for (cause, text) in own.filter_map(note).chain(slow) {
+        for (cause, text) in remaining.filter_map(note).chain(slow) {
             match merged.iter_mut().find(|(known, ..)| known.is_same(&cause)) {
                 Some((.., others)) => *others += 1,
                 None => merged.push((cause, text, 0)),

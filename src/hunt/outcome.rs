@@ -160,7 +160,7 @@ impl Symptom {
         };
         Self {
             classification,
-            failed_api: failed.map(|one| one.what.api.clone()),
+            failed_api: failed.map(|exchange| exchange.what.api.clone()),
             ..self
         }
     }
@@ -535,8 +535,11 @@ fn symptoms(app: &App, codes: &[ReasonCode], reasons: &[(Class, String)]) -> Vec
         ResponseError::UnreleasedInstanceId,
     ) > 0
     {
-        for one in all.iter_mut().filter(|one| one.kind <= SymptomKind::Hang) {
-            one.classification = Classification::InstanceIdRefused;
+        for symptom in all
+            .iter_mut()
+            .filter(|symptom| symptom.kind <= SymptomKind::Hang)
+        {
+            symptom.classification = Classification::InstanceIdRefused;
         }
     }
     all.order_by_key(|symptom| symptom.kind);
@@ -585,7 +588,7 @@ fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
         .filter(|sample| sample.position.is_some())
         .map(|sample| sample.at_ms.div_euclid(1_000))
         .min();
-    let began = app.seconds.first().map_or(0, |one| one.second);
+    let began = app.seconds.first().map_or(0, |second| second.second);
     FirstWork::After(
         first_read
             .unwrap_or(first_record)
@@ -595,7 +598,7 @@ fn first_work(app: &App, namespace: &str, fed: &[&str]) -> FirstWork {
 }
 
 fn profile(app: &App, findings: &Findings, namespace: &str, fed: &[&str]) -> Profile {
-    let first = app.seconds.first().map_or(0, |one| one.second);
+    let first = app.seconds.first().map_or(0, |second| second.second);
     let interval = |api: &String| {
         let seconds: Vec<i64> = app
             .seconds

@@ -171,7 +171,7 @@ impl Search {
         let intervals = parts
             .iter()
             .flat_map(|part| part.fault.requests())
-            .filter_map(|one| Some(self.profile.as_ref()?.interval(&one.api)));
+            .filter_map(|request| Some(self.profile.as_ref()?.interval(&request.api)));
         // A request can come just while the application recovers from another fault.
         let within = intervals.max().unwrap_or_default() + Duration::from_secs(2);
         let is_full_wait = is_full_wait || parts.iter().any(|part| part.fault.needs_full_wait());
@@ -424,18 +424,18 @@ impl Search {
         );
         // The faults before the culprit have held, unless a symptom may have begun earlier. At the
         // start, no recovery lies between them.
-        let has_stopped = |one: &Symptom| {
+        let has_stopped = |symptom: &Symptom| {
             outcome.is_interrupted
-                && (one.kind <= SymptomKind::Hang || one.kind == SymptomKind::RequestLoop)
+                && (symptom.kind <= SymptomKind::Hang || symptom.kind == SymptomKind::RequestLoop)
         };
-        let is_later = |one: &Symptom| {
-            has_stopped(one)
-                || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms))
+        let is_later = |symptom: &Symptom| {
+            has_stopped(symptom)
+                || (symptom.kind != SymptomKind::Hang && symptom.at_ms >= Some(culprit.last_ms))
         };
-        let is_known = |one: &Symptom| {
+        let is_known = |symptom: &Symptom| {
             self.suspects
                 .iter()
-                .any(|known| known.is_open() && known.symptom.repeats(one))
+                .any(|known| known.is_open() && known.symptom.repeats(symptom))
         };
         // The parts of an overlap have trials of their own. The faults before it are tried again,
         // because they may be the real cause.
@@ -543,7 +543,7 @@ impl Search {
                     *status = Status::Suspect(at);
                 } else {
                     *misses += 1;
-                    suspect.entries.retain(|own| *own != entry);
+                    suspect.entries.retain(|known| *known != entry);
                 }
             }
             self.merge(at);

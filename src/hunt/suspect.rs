@@ -160,13 +160,13 @@ impl Suspect {
             fault
                 .requests()
                 .next_back()
-                .map(|one| (one.api.clone(), one.action, one.error.clone()))
+                .map(|request| (request.api.clone(), request.action, request.error.clone()))
         };
-        let mut own = self
+        let mut matching = self
             .fewest_faults
             .iter()
             .filter(|part| part.entry == entry && last(&part.fault) == last(fault));
-        own.any(|part| {
+        matching.any(|part| {
             is_minimal
                 || self
                     .culprit

@@ -152,9 +152,9 @@ impl Tracker {
                 );
             }
             (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
-                for one in all {
+                for reply in all {
                     self.reads
-                        .looked_up(&one.partition, one.offset, !errors.is_empty());
+                        .looked_up(&reply.partition, reply.offset, !errors.is_empty());
                 }
             }
             (request, Content::Assigned(partitions))
@@ -291,14 +291,17 @@ impl Tracker {
             .all
             .iter()
             .filter(|(name, read)| read.reader.is_some() && self.is_input(name));
-        let own = Vec::from_iter(fetched.map(|(name, _)| name.clone()));
+        let partitions = Vec::from_iter(fetched.map(|(name, _)| name.clone()));
         self.groups.observe(
             poll,
             (group, &self.settings.namespace()),
             found,
             &mut self.outbox,
         );
-        for name in own.iter().filter(|name| self.groups.is_of_others(name)) {
+        for name in partitions
+            .iter()
+            .filter(|name| self.groups.is_of_others(name))
+        {
             if let Some(read) = self.reads.all.get_mut(name) {
                 read.hand_over(poll.1, name, &self.reads.profile, &mut self.outbox);
             }

@@ -59,8 +59,8 @@ impl Downtime {
         ended
     }
 
-    pub(super) fn sent(&mut self, of: &TopicPartition, created: Moment) {
-        if let Some(stall) = self.stalls.get_mut(of) {
+    pub(super) fn sent(&mut self, partition: &TopicPartition, created: Moment) {
+        if let Some(stall) = self.stalls.get_mut(partition) {
             stall.created.get_or_insert(created);
         }
     }
@@ -70,11 +70,11 @@ impl Downtime {
     pub(super) fn acknowledged(
         &mut self,
         at: Moment,
-        of: &TopicPartition,
-        own: Option<Gap>,
+        partition: &TopicPartition,
+        new_gap: Option<Gap>,
     ) -> Option<Gap> {
-        let Some(stall) = self.stalls.get_mut(of) else {
-            return own;
+        let Some(stall) = self.stalls.get_mut(partition) else {
+            return new_gap;
         };
         let is_first = !std::mem::replace(&mut stall.is_written, true);
         // A client that knows of no leader sends nothing, so only the age of the batch shows its
@@ -86,7 +86,10 @@ impl Downtime {
         let held = held.filter(|from| {
             is_first && at.since(*from) > CONTINUES_WITHIN && self.is_continued_at(*from)
         });
-        Some(self.continued(of, held.map(|from| Gap::silence(from, Some(at))).or(own)?))
+        Some(self.continued(
+            partition,
+            held.map(|from| Gap::silence(from, Some(at))).or(new_gap)?,
+        ))
     }
 
     fn is_continued_at(&self, from: Moment) -> bool {
@@ -95,9 +98,9 @@ impl Downtime {
     }
 
     /// A stall of the new process, joined with the one that it continues.
-    pub(super) fn continued(&mut self, of: &TopicPartition, gap: Gap) -> Gap {
+    pub(super) fn continued(&mut self, partition: &TopicPartition, gap: Gap) -> Gap {
         let earlier = if self.is_continued_at(gap.from) {
-            self.stalls.remove(of)
+            self.stalls.remove(partition)
         } else {
             None
         };
@@ -135,16 +138,16 @@ impl Downtime {
     pub(super) fn replaced(
         &mut self,
         at: Moment,
-        of: &TopicPartition,
+        partition: &TopicPartition,
         shares_input: bool,
     ) -> Option<Gap> {
         let stall = self
             .stalls
-            .get_mut(of)
+            .get_mut(partition)
             .filter(|stall| stall.gap.from < stall.exited_at)?;
         stall.replaced_at.get_or_insert(at);
         if shares_input {
-            self.stalls.remove(of).map(|stall| Gap {
+            self.stalls.remove(partition).map(|stall| Gap {
                 until: Some(at),
                 ..stall.gap
             })

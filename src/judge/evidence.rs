@@ -141,8 +141,12 @@ impl Tracker {
 
     /// Reports the waits that have outlasted the run.
     pub(super) fn report_open_waits(&mut self, now: Moment) {
-        let unanswered = |one: &mut Connection| {
-            Some((one.instance?, one.node, one.in_flight.take_unanswered(now)?))
+        let unanswered = |connection: &mut Connection| {
+            Some((
+                connection.instance?,
+                connection.node,
+                connection.in_flight.take_unanswered(now)?,
+            ))
         };
         for (index, node, request) in
             Vec::from_iter(self.connections.values_mut().filter_map(unanswered))

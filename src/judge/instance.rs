@@ -99,7 +99,7 @@ pub(super) struct Instance {
 /// versions.
 pub(super) fn leader_seen(
     identity: (String, ProducerIndex),
-    of: &TopicPartition,
+    partition: &TopicPartition,
     from: Option<BrokerId>,
     given: KnownLeader,
     has_requests: bool,
@@ -116,8 +116,8 @@ pub(super) fn leader_seen(
     Event::LeaderSeen {
         group,
         producer,
-        topic: of.topic.clone(),
-        partition: of.partition,
+        topic: partition.topic.clone(),
+        partition: partition.partition,
         topic_id: None,
         from,
         to,
@@ -292,21 +292,21 @@ impl Instance {
         &mut self,
         at: Moment,
         node: BrokerId,
-        (of, is_ignored): (&TopicPartition, bool),
+        (partition, is_ignored): (&TopicPartition, bool),
         (batch, age_us): (&BatchHeader, i64),
         outbox: &mut Outbox,
     ) -> Sent {
-        let given = self.leaders.get(of).copied();
-        if !self.pairs.contains_key(of) {
-            if !self.writes_to(&of.topic) {
-                self.partition_count(at, &of.topic, 0, None, outbox);
+        let given = self.leaders.get(partition).copied();
+        if !self.pairs.contains_key(partition) {
+            if !self.writes_to(&partition.topic) {
+                self.partition_count(at, &partition.topic, 0, None, outbox);
             }
             if let Some(given) = given {
                 outbox.client_event(
                     given.at,
                     leader_seen(
                         self.identity(outbox),
-                        of,
+                        partition,
                         None,
                         given,
                         outbox.role != Role::ForeignProducers,
@@ -315,21 +315,21 @@ impl Instance {
             }
         }
         let instance = self.index;
-        let pair = self.pairs.entry(of.clone()).or_default();
+        let pair = self.pairs.entry(partition.clone()).or_default();
         pair.writes.is_irregular = self.pace.is_irregular || is_ignored;
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
             pair.writes.is_changed = true;
             let group = outbox.name.clone();
             let producer = ProducerIndex(instance);
-            let topic = of.topic.clone();
+            let topic = partition.topic.clone();
             outbox.client_event(
                 at,
                 Event::RouteChanged {
                     group,
                     producer,
                     topic,
-                    partition: of.partition,
+                    partition: partition.partition,
                     from,
                     to: node,
                 },
@@ -353,7 +353,7 @@ impl Instance {
                 at,
                 AppEvent::Misrouted {
                     instance,
-                    partition: of.clone(),
+                    partition: partition.clone(),
                     node,
                     leader,
                     known_for_us: known_for.as_micros() as i64,
@@ -361,27 +361,27 @@ impl Instance {
             );
         }
         self.downtime.sent(
-            of,
+            partition,
             at - Duration::from_micros(age_us.clamp(0, absolute_us(at)).unsigned_abs()),
         );
         pair.writes.sent(at, batch, age_us, self.interrupted_at)
     }
 
-    pub(super) fn has_written_after(&self, of: &TopicPartition, at: Moment) -> bool {
+    pub(super) fn has_written_after(&self, partition: &TopicPartition, at: Moment) -> bool {
         self.pairs
-            .get(of)
+            .get(partition)
             .is_some_and(|pair| pair.writes.last_ok > Some(at))
     }
 
     /// See [`Writes::is_new`].
     pub(super) fn is_new(
         &mut self,
-        of: &TopicPartition,
+        partition: &TopicPartition,
         offset: Option<i64>,
         batch: &BatchHeader,
     ) -> bool {
         self.pairs
-            .get_mut(of)
+            .get_mut(partition)
             .zip(offset)
             .is_none_or(|(pair, offset)| pair.writes.is_new(offset, batch))
     }
@@ -390,20 +390,20 @@ impl Instance {
         &mut self,
         at: Moment,
         sent_at: Moment,
-        of: &TopicPartition,
+        topic_partition: &TopicPartition,
         outbox: &mut Outbox,
     ) {
         let producer = ProducerIndex(self.index);
-        let partition = of.partition;
+        let partition = topic_partition.partition;
         let due_us = absolute_us(sent_at);
         let left = self
             .last_written
-            .get(&of.topic)
+            .get(&topic_partition.topic)
             .filter(|last| **last != partition);
         if let Some(left) = left.and_then(|last| {
             self.pairs.get_mut(&TopicPartition {
                 partition: *last,
-                ..of.clone()
+                ..topic_partition.clone()
             })
         }) {
             left.writes.is_left = true;
@@ -412,7 +412,7 @@ impl Instance {
             writes,
             accepted_by,
             ..
-        }) = self.pairs.get_mut(of)
+        }) = self.pairs.get_mut(topic_partition)
         else {
             return;
         };
@@ -425,14 +425,14 @@ impl Instance {
                 Event::PartitionFirstUsed {
                     group: outbox.name.clone(),
                     producer,
-                    topic: of.topic.clone(),
+                    topic: topic_partition.topic.clone(),
                     partition,
                     due_us,
                 },
             );
         } else if is_changed {
             let group = outbox.name.clone();
-            let topic = of.topic.clone();
+            let topic = topic_partition.topic.clone();
             outbox.client_event(
                 at,
                 Event::DeliveredAfterChange {
@@ -447,20 +447,20 @@ impl Instance {
         }
         let is_return = self
             .last_written
-            .insert(of.topic.clone(), partition)
+            .insert(topic_partition.topic.clone(), partition)
             .is_some_and(|last| last != partition);
         writes.returns += u32::from(is_return);
-        let mut own = writes.acknowledged(at);
+        let mut write_gap = writes.acknowledged(at);
         // One blocked partition can silence the whole instance. That is one stall.
-        if let Some(gap) = own.as_mut()
+        if let Some(gap) = write_gap.as_mut()
             && outbox.role == Role::App
             && let Some(silent_since) = self.pace.stalled_since(at)
         {
             gap.from = gap.from.min(self.pace.expected_at(silent_since));
             self.pace.restart(at, false);
         }
-        if let Some(gap) = self.downtime.acknowledged(at, of, own) {
-            outbox.gap(at, (outbox.name.clone(), producer), of, gap);
+        if let Some(gap) = self.downtime.acknowledged(at, topic_partition, write_gap) {
+            outbox.gap(at, (outbox.name.clone(), producer), topic_partition, gap);
             self.interrupted_at = self
                 .interrupted_at
                 .max((at.since(gap.from) >= BLOCKING_STALL).then_some(at));
@@ -519,12 +519,14 @@ impl Instance {
     }
 
     /// Another instance has written to this partition.
-    pub(super) fn replaced(&mut self, at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
+    pub(super) fn replaced(&mut self, at: Moment, partition: &TopicPartition, outbox: &mut Outbox) {
         if self.downtime.is_open() {
-            let ended = self.downtime.replaced(at, of, self.pace.depends_on_input());
+            let ended = self
+                .downtime
+                .replaced(at, partition, self.pace.depends_on_input());
             self.report(
                 at,
-                Vec::from_iter(ended.map(|gap| (of.clone(), gap))),
+                Vec::from_iter(ended.map(|gap| (partition.clone(), gap))),
                 outbox,
             );
         }
@@ -578,18 +580,18 @@ impl Instance {
         &mut self,
         at: Moment,
         node: BrokerId,
-        (of, batch): &(TopicPartition, BatchHeader),
+        (partition, batch): &(TopicPartition, BatchHeader),
         code: ErrorCode,
         outbox: &mut Outbox,
     ) {
-        let Some(pair) = self.pairs.get_mut(of) else {
+        let Some(pair) = self.pairs.get_mut(partition) else {
             return;
         };
         pair.writes.failed(at, batch, code.is_retriable());
         if at.since(pair.error_at) >= EVENT_INTERVAL {
             pair.error_at = at;
             let (group, producer) = self.identity(outbox);
-            let topic = of.topic.clone();
+            let topic = partition.topic.clone();
             let retried = code.is_retriable();
             outbox.client_event(
                 at,
@@ -597,7 +599,7 @@ impl Instance {
                     group,
                     producer,
                     topic,
-                    partition: of.partition,
+                    partition: partition.partition,
                     node,
                     code: code.0,
                     retried,

@@ -17,8 +17,10 @@ pub(super) struct Attempts {
     pub(super) unseen_until: Moment,
 }
 
-fn concerns(instance: Option<u32>, of: Option<u32>) -> bool {
-    instance.zip(of).is_none_or(|(instance, of)| instance == of)
+fn concerns(instance: Option<u32>, other: Option<u32>) -> bool {
+    instance
+        .zip(other)
+        .is_none_or(|(instance, other)| instance == other)
 }
 
 impl Attempts {
@@ -43,12 +45,15 @@ impl Attempts {
         from: Moment,
         now: Moment,
     ) -> Option<LastFailure> {
-        let own = self
+        let failures = self
             .failures
             .iter()
-            .filter(|(of, (at, ..))| concerns(instance, **of) && *at >= from);
-        let (at, node, failure) = own.map(|(_, last)| last).max_by_key(|(at, ..)| *at)?;
-        let attempts = self.last.iter().filter(|(of, _)| concerns(instance, **of));
+            .filter(|(other, (at, ..))| concerns(instance, **other) && *at >= from);
+        let (at, node, failure) = failures.map(|(_, last)| last).max_by_key(|(at, ..)| *at)?;
+        let attempts = self
+            .last
+            .iter()
+            .filter(|(other, _)| concerns(instance, **other));
         let silent_since = attempts.map(|(_, at)| *at).fold(*at, Moment::max);
         // A client that is closing says goodbye first.
         let is_silent = silent_since.since(*at) <= RESOLUTION && self.unseen_until < *at;

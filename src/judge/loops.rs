@@ -85,19 +85,21 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
                 .iter()
                 .flat_map(|second| second.counts.requests.keys()),
         ) {
-            let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
-            let is_working = |one: &AppSecond| {
+            let requests =
+                |second: &AppSecond| second.counts.requests.get(api).copied().unwrap_or(0);
+            let is_working = |second: &AppSecond| {
                 DATA_APIS.contains(&api.as_str())
-                    && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
+                    && second.counts.acknowledged + second.counts.fetched + second.counts.commits
+                        > 0
             };
             // Until a failed coordinator is replaced, every response names it again.
-            let awaits_failover = |one: &AppSecond| {
+            let awaits_failover = |second: &AppSecond| {
                 let from = seconds.partition_point(|other| {
-                    other.second < one.second - COORDINATOR_FAILOVER.as_secs().cast_signed()
+                    other.second < second.second - COORDINATOR_FAILOVER.as_secs().cast_signed()
                 });
                 let mut recent = seconds[from..]
                     .iter()
-                    .take_while(|other| other.second <= one.second);
+                    .take_while(|other| other.second <= second.second);
                 api == "FindCoordinator" && recent.any(|other| other.counts.lost_connections > 0)
             };
             let can_repeat = !DATA_APIS.contains(&api.as_str())
@@ -110,20 +112,20 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
             for (per_second, length) in limits.into_iter().flatten() {
                 // The coordinator tells a client to retry until another member's transaction has
                 // ended.
-                let awaits_transaction = |one: &AppSecond| {
+                let awaits_transaction = |second: &AppSecond| {
                     api == "OffsetFetch"
                         && per_second < LOOP_PER_SECOND
-                        && one.counts.responses_with(
+                        && second.counts.responses_with(
                             ApiKey::OffsetFetch,
                             ResponseError::UnstableOffsetCommit,
                         ) > 0
                 };
-                let is_looping = |one: &&AppSecond| {
-                    let must_wait = awaits_failover(one) || awaits_transaction(one);
-                    requests(one) >= per_second
-                        && !is_working(one)
+                let is_looping = |second: &&AppSecond| {
+                    let must_wait = awaits_failover(second) || awaits_transaction(second);
+                    requests(second) >= per_second
+                        && !is_working(second)
                         && !must_wait
-                        && one.counts.sent_without_acks == 0
+                        && second.counts.sent_without_acks == 0
                 };
                 all.extend(
                     seconds
@@ -133,7 +135,7 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
                             instance,
                             api: api.clone(),
                             during: during(run),
-                            requests: run.iter().map(|one| requests(one)).sum(),
+                            requests: run.iter().map(|second| requests(second)).sum(),
                             has_backoff: per_second < LOOP_PER_SECOND,
                         }),
                 );
@@ -141,7 +143,7 @@ pub(crate) fn loops(seconds: &[AppSecond]) -> Vec<RequestLoop> {
         }
     }
     // A client refreshes its metadata after each failure of another request.
-    all.order_by_key(|one| one.api == "Metadata");
+    all.order_by_key(|request_loop| request_loop.api == "Metadata");
     all
 }
 
@@ -158,18 +160,19 @@ mod tests {
         ] {
             let mut seconds = Vec::new();
             for second in 0..20 {
-                let mut one = AppSecond {
+                let mut counted = AppSecond {
                     second,
                     ..AppSecond::default()
                 };
-                one.counts
+                counted
+                    .counts
                     .requests
                     .insert("OffsetFetch".to_owned(), per_second);
-                one.counts.errors.insert(
+                counted.counts.errors.insert(
                     format!("OffsetFetch {error}").try_into().unwrap(),
                     per_second,
                 );
-                seconds.push(one);
+                seconds.push(counted);
             }
             assert_eq!(!loops(&seconds).is_empty(), is_loop, "{per_second} {error}");
         }

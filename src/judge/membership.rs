@@ -221,7 +221,7 @@ impl Groups {
         self.note_member(member, process, Some(at));
         if generation > 0 {
             self.generation(at, process, group, generation, outbox);
-            if let Some(group) = self.all.iter_mut().find(|one| one.id == group) {
+            if let Some(group) = self.all.iter_mut().find(|known| known.id == group) {
                 group.formed = group
                     .formed
                     .filter(|(known, _)| *known == generation)
@@ -232,9 +232,9 @@ impl Groups {
 
     /// Whether the group's latest generation already existed at this time.
     pub(super) fn was_formed_before(&self, group: &str, at: Moment) -> bool {
-        self.all
-            .iter()
-            .any(|one| one.id == group && one.formed.is_some_and(|(_, formed_at)| formed_at < at))
+        self.all.iter().any(|known| {
+            known.id == group && known.formed.is_some_and(|(_, formed_at)| formed_at < at)
+        })
     }
 
     fn note_member(&mut self, id: &str, process: usize, seen_at: Option<Moment>) {
@@ -287,12 +287,12 @@ impl Groups {
         &mut self,
         at: Moment,
         process: usize,
-        of: &Membership,
+        membership: &Membership,
         owned: &[TopicPartition],
         outbox: &mut Outbox,
     ) -> bool {
-        let member = of.member.as_str();
-        self.others.taken_over(&of.group, owned);
+        let member = membership.member.as_str();
+        self.others.taken_over(&membership.group, owned);
         let owned: BTreeSet<&TopicPartition> = owned.iter().collect_tree();
         // A member that was expelled returns under another ID, without having given up anything.
         let is_lost = |name, (owner, id): &(usize, String)| {

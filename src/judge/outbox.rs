@@ -125,13 +125,13 @@ impl Outbox {
         &mut self,
         at: Moment,
         (group, producer): (String, ProducerIndex),
-        of: &TopicPartition,
+        topic_partition: &TopicPartition,
         gap: Gap,
     ) {
         let [last_ok_us, first_error_us, first_ok_us] =
             [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
-        let topic = of.topic.clone();
-        let partition = of.partition;
+        let topic = topic_partition.topic.clone();
+        let partition = topic_partition.partition;
         let first_due_us = absolute_us(gap.from);
         self.client_event(
             at,

@@ -77,9 +77,9 @@ impl ProcessFacts {
                     .previous
                     .get(&instance)
                     .filter(|previous| previous.at_us < at_us);
-                let percent = |of: fn(Resources) -> Option<u64>| {
+                let percent = |field: fn(Resources) -> Option<u64>| {
                     Some(
-                        100 * of(used)?.saturating_sub(of(previous?.used)?)
+                        100 * field(used)?.saturating_sub(field(previous?.used)?)
                             / at_us.abs_diff(previous?.at_us),
                     )
                 };
@@ -142,9 +142,9 @@ impl ProcessFacts {
         let samples = self.samples.get(&instance)?;
         let (before, after) =
             samples.split_at(samples.partition_point(|sample| sample.at_us < faults.start));
-        let is_first = |one: &Sample| one.cpu_percent.is_none();
+        let is_first = |sample: &Sample| sample.cpu_percent.is_none();
         let before = before.rsplit(is_first).next()?;
-        let before = &before[before.iter().position(|one| one.has_worked)?..];
+        let before = &before[before.iter().position(|sample| sample.has_worked)?..];
         if before.len() >= BASELINE_SAMPLES {
             Some((before, after.split(is_first).next()?))
         } else {

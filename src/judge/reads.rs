@@ -151,7 +151,7 @@ impl Reads {
         outbox: &mut Outbox,
     ) {
         let FetchedPartition {
-            partition: of,
+            partition,
             offset,
             node,
             max_wait,
@@ -159,14 +159,14 @@ impl Reads {
         self.profile.max_wait = self.profile.max_wait.max(max_wait);
         self.first_fetch.get_or_insert(at);
         let reader = (by.index, by.generation);
-        let is_member = self.is_subscribed(&of.topic);
-        let read = self.read(of);
+        let is_member = self.is_subscribed(&partition.topic);
+        let read = self.read(partition);
         let former = read.reader.replace(reader);
         if former != Some(reader) {
-            if let Some(given) = by.leaders.get(of) {
+            if let Some(given) = by.leaders.get(partition) {
                 outbox.client_event(
                     at,
-                    leader_seen(outbox.reader(), of, read.route, *given, false),
+                    leader_seen(outbox.reader(), partition, read.route, *given, false),
                 );
             }
             if let Some((previous_position, offset)) = read.backlog.position.zip(offset)
@@ -175,7 +175,7 @@ impl Reads {
                 let committed = read.backlog.committed;
                 let resumed = Resumed {
                     instance: by.index,
-                    partition: of.clone(),
+                    partition: partition.clone(),
                     offset,
                     previous_position,
                     committed,
@@ -191,8 +191,8 @@ impl Reads {
                 Event::RouteChanged {
                     group,
                     producer,
-                    topic: of.topic.clone(),
-                    partition: of.partition,
+                    topic: partition.topic.clone(),
+                    partition: partition.partition,
                     from,
                     to: node,
                 },
@@ -216,7 +216,7 @@ impl Reads {
             && (before.is_none() || (before < Some(offset) && is_progress))
         {
             self.sample.processed += before.map_or(0, |before| offset.abs_diff(before));
-            self.advance(at, &[of], before.is_some(), outbox);
+            self.advance(at, &[partition], before.is_some(), outbox);
         }
     }
 
@@ -226,15 +226,15 @@ impl Reads {
         &mut self,
         (at, since): (Moment, Moment),
         max_wait: Duration,
-        (of, reply): (&TopicPartition, Option<&PartitionReply>),
+        (partition, reply): (&TopicPartition, Option<&PartitionReply>),
         is_share: bool,
         outbox: &mut Outbox,
     ) {
-        let Some(read) = self.all.get_mut(of) else {
+        let Some(read) = self.all.get_mut(partition) else {
             return;
         };
         read.backlog.served();
-        read.served(at, since, of, &self.profile, outbox);
+        read.served(at, since, partition, &self.profile, outbox);
         if read.last_ok.replace(at).is_none() {
             let (group, producer) = outbox.reader();
             let due_us = absolute_us(since);
@@ -243,8 +243,8 @@ impl Reads {
                 Event::PartitionFirstUsed {
                     group,
                     producer,
-                    topic: of.topic.clone(),
-                    partition: of.partition,
+                    topic: partition.topic.clone(),
+                    partition: partition.partition,
                     due_us,
                 },
             );
@@ -258,7 +258,7 @@ impl Reads {
                 outbox.group(
                     at,
                     GroupEvent::FirstConsumed {
-                        partition: of.clone(),
+                        partition: partition.clone(),
                     },
                 );
             }
@@ -268,7 +268,7 @@ impl Reads {
             Some((reply, end)) if is_share => {
                 read.backlog.acquired(end, reply.records);
                 self.sample.processed += reply.records;
-                return self.advance(at, &[of], true, outbox);
+                return self.advance(at, &[partition], true, outbox);
             }
             Some((reply, end)) => {
                 read.jumps.received(
@@ -288,7 +288,7 @@ impl Reads {
             None if is_share => read.backlog.begin_sharing(),
             None => {}
         }
-        read.update(at, of, &self.profile, outbox);
+        read.update(at, partition, &self.profile, outbox);
     }
 
     /// These partitions have advanced together. If they are still behind, their readers are busy,
@@ -354,11 +354,11 @@ impl Reads {
         &mut self,
         at: Moment,
         node: BrokerId,
-        of: &TopicPartition,
+        partition: &TopicPartition,
         code: ErrorCode,
         outbox: &mut Outbox,
     ) {
-        let Some(read) = self.all.get_mut(of) else {
+        let Some(read) = self.all.get_mut(partition) else {
             return;
         };
         if !std::mem::replace(&mut read.is_failing, true) {
@@ -367,14 +367,14 @@ impl Reads {
         read.wait.interrupt(at);
         read.jumps.has_no_valid_offset |= code == ErrorCode::OFFSET_OUT_OF_RANGE;
         let (group, producer) = outbox.reader();
-        let topic = of.topic.clone();
+        let topic = partition.topic.clone();
         outbox.client_event(
             at,
             Event::BatchError {
                 group,
                 producer,
                 topic,
-                partition: of.partition,
+                partition: partition.partition,
                 node,
                 code: code.0,
                 retried: true,
@@ -407,17 +407,22 @@ impl Reads {
 
     /// From an OffsetFetch response, which can also be of a group that the application only
     /// monitors.
-    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: Option<i64>, has_failed: bool) {
+    pub(super) fn looked_up(
+        &mut self,
+        partition: &TopicPartition,
+        offset: Option<i64>,
+        has_failed: bool,
+    ) {
         // A failed request does not show that the group has no offset.
-        if let Some(read) = self.all.get_mut(of) {
+        if let Some(read) = self.all.get_mut(partition) {
             read.jumps.has_no_valid_offset = offset.is_none() && !has_failed;
         }
-        match (self.all.get_mut(of), offset) {
+        match (self.all.get_mut(partition), offset) {
             (Some(read), Some(_)) => read.backlog.committed = offset,
             (Some(read), None) => read.backlog.has_position = false,
             (None, _) => self
                 .looked_up
-                .extend(offset.map(|offset| (of.clone(), offset))),
+                .extend(offset.map(|offset| (partition.clone(), offset))),
         }
     }
 

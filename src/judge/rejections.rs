@@ -62,8 +62,8 @@ impl PartitionWrites {
     }
 }
 
-fn overlaps(one: &Range<i64>, other: &Range<i64>) -> bool {
-    one.start < other.end && other.start < one.end
+fn overlaps(first: &Range<i64>, other: &Range<i64>) -> bool {
+    first.start < other.end && other.start < first.end
 }
 
 /// The proxy bounds the number of records.
@@ -156,13 +156,13 @@ impl Rejections {
     /// A process that a step or the end of the run has stopped might still have retried, unless it
     /// had written later records.
     pub(super) fn ended(&mut self, instance: &Instance, is_planned: bool) {
-        self.records.retain(|_, one| {
-            if one.instance != instance.index {
+        self.records.retain(|_, record| {
+            if record.instance != instance.index {
                 return true;
             }
-            one.is_final |=
-                !is_planned || instance.has_written_after(&one.partition, one.at + RESOLUTION);
-            one.is_final
+            record.is_final |= !is_planned
+                || instance.has_written_after(&record.partition, record.at + RESOLUTION);
+            record.is_final
         });
     }
 

@@ -261,7 +261,7 @@ impl Tracker {
             self.instance(index).lifetime.member = None;
         }
         let has_records = matches!(
-            &reply.content, Content::Partitions(all) if all.iter().any(|one| one.records > 0)
+            &reply.content, Content::Partitions(all) if all.iter().any(|partition| partition.records > 0)
         );
         let is_write = match &call.body {
             _ if error.is_some() => return,
@@ -290,9 +290,9 @@ impl Tracker {
             return;
         };
         rules.must_write &= !is_write;
-        let is_ready = |one: &Instance| {
-            !one.is_running()
-                || (one.lifetime.first_progress.is_some() && one.joining_since.is_none())
+        let is_ready = |instance: &Instance| {
+            !instance.is_running()
+                || (instance.lifetime.first_progress.is_some() && instance.joining_since.is_none())
         };
         let mut reads = self
             .reads
@@ -423,11 +423,11 @@ impl Tracker {
     /// The last time at which a member was giving up or receiving partitions.
     pub(crate) fn rebalanced_at(&self, now: Moment) -> Moment {
         self.running()
-            .map(|one| {
-                if one.is_rebalancing(now) {
+            .map(|instance| {
+                if instance.is_rebalancing(now) {
                     now
                 } else {
-                    one.rebalancing_until
+                    instance.rebalancing_until
                 }
             })
             .max()

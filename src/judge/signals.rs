@@ -110,11 +110,14 @@ fn failure_of(event: AccessEvent) -> Option<(Stage, &'static str)> {
 fn errors_of(reply: &Reply) -> BTreeSet<ErrorCode> {
     let mut errors: BTreeSet<ErrorCode> = reply.error.into_iter().collect_tree();
     match &reply.content {
-        Content::Partitions(all) => errors.extend(all.iter().filter_map(|one| one.error)),
+        Content::Partitions(all) => {
+            errors.extend(all.iter().filter_map(|partition| partition.error));
+        }
         Content::Metadata(all) => {
-            errors.extend(all.iter().filter_map(|one| {
-                one.error.or_else(|| {
-                    one.lacks_leader()
+            errors.extend(all.iter().filter_map(|topic| {
+                topic.error.or_else(|| {
+                    topic
+                        .lacks_leader()
                         .then_some(ErrorCode::LEADER_NOT_AVAILABLE)
                 })
             }));

@@ -320,7 +320,7 @@ impl Tracker {
         let is_gone = |(index, generation)| {
             self.instances
                 .get(&index)
-                .is_some_and(|one| one.generation != generation || !one.is_up())
+                .is_some_and(|instance| instance.generation != generation || !instance.is_up())
         };
         for (partition, offset) in &fetch.offsets {
             let wanted = FetchedPartition {
@@ -601,11 +601,10 @@ impl Tracker {
             .collect();
         for sent @ (partition, batch) in &produce.batches {
             let is_own_state = self.is_own_state(&partition.topic);
-            let (error, offset) = replies
-                .get(partition)
-                .map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| {
-                    (one.error, one.offset)
-                });
+            let (error, offset) = replies.get(partition).map_or(
+                (Some(ErrorCode::UNKNOWN_SERVER_ERROR), None),
+                |partition_reply| (partition_reply.error, partition_reply.offset),
+            );
             let instance = instance_of(&mut self.instances, index);
             // The broker has the batch already, which clients treat as success.
             if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {

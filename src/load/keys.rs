@@ -97,7 +97,7 @@ mod tests {
     fn the_hot_key_has_its_share_and_the_other_records_use_every_key() {
         let mut keys = Keys::new(NonZeroU32::new(10).unwrap(), 3).with_hot_key(0.5);
         let all: Vec<Vec<u8>> = (0..200).map(|round| keys.key(round).to_vec()).collect();
-        let count = |key: &[u8]| all.iter().filter(|one| *one == key).count();
+        let count = |key: &[u8]| all.iter().filter(|candidate| *candidate == key).count();
         assert_eq!(
             [count(b"key-0"), count(b"key-1"), count(b"key-2")],
             [110, 10, 10]

@@ -81,7 +81,7 @@ impl ClientEvidence {
             let node = [broker]
                 .into_iter()
                 .chain(same_address)
-                .find_map(|one| one.nodeid.filter(|id| *id >= 0))
+                .find_map(|candidate| candidate.nodeid.filter(|id| *id >= 0))
                 .map(BrokerId);
             let known = self.connections.entry((*name).to_owned()).or_default();
             let observed = &mut self.observed;
@@ -219,12 +219,12 @@ mod tests {
         evidence
             .take()
             .into_iter()
-            .map(|one| {
+            .map(|observation| {
                 (
-                    one.signal,
-                    one.node.map(|node| node.0),
-                    one.count,
-                    one.max_us,
+                    observation.signal,
+                    observation.node.map(|node| node.0),
+                    observation.count,
+                    observation.max_us,
                 )
             })
             .collect()

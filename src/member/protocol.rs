@@ -31,7 +31,7 @@ impl Settings {
     /// The Java program has no JSON parser. It reads `NAME:BASE64` words, and every name comes from
     /// a fixed list.
     pub(super) fn for_java(&self) -> String {
-        let mut own = vec![
+        let mut settings = vec![
             ("group", self.group.clone()),
             (
                 "topics",
@@ -45,12 +45,12 @@ impl Settings {
             ("on-assign", self.on_assign.as_nanos().to_string()),
             ("commit", self.commit.name().to_owned()),
         ];
-        own.extend(
+        settings.extend(
             self.output
                 .as_ref()
                 .map(|topic| ("output", topic.to_string())),
         );
-        own.extend(self.transaction.iter().flat_map(java_transaction));
+        settings.extend(self.transaction.iter().flat_map(java_transaction));
         let word = |prefix: &str, name: &str, value: &String| {
             format!("{prefix}{name}:{} ", BASE64_STANDARD.encode(value))
         };
@@ -62,7 +62,8 @@ impl Settings {
             .producer
             .iter()
             .map(|(name, value)| word("producer.", name, value));
-        own.iter()
+        settings
+            .iter()
             .map(|(name, value)| word("", name, value))
             .chain(consumer)
             .chain(producer)

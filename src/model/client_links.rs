@@ -87,20 +87,20 @@ mod tests {
     #[test]
     fn the_latest_fault_wins_for_the_clients_that_it_covers() {
         let mut links = ClientLinks::default();
-        let of =
+        let faults_in =
             |links: &ClientLinks| [None, Some("a"), Some("b")].map(|group| links.fault(TWO, group));
         use ClientFault::{BlackHole, None as Whole, Reset};
         assert!(links.is_whole());
         links.set(TWO, Some("a"), BlackHole);
-        assert_eq!(of(&links), [Whole, BlackHole, Whole]);
+        assert_eq!(faults_in(&links), [Whole, BlackHole, Whole]);
         assert_eq!(links.fault(BrokerId(1), Some("a")), Whole);
         links.set(TWO, None, Reset);
-        assert_eq!(of(&links), [Reset, Reset, Reset]);
+        assert_eq!(faults_in(&links), [Reset, Reset, Reset]);
         links.set(TWO, Some("a"), Whole);
-        assert_eq!(of(&links), [Reset, Whole, Reset]);
+        assert_eq!(faults_in(&links), [Reset, Whole, Reset]);
         assert!(!links.is_whole());
         links.set(TWO, None, Whole);
-        assert_eq!(of(&links), [Whole, Whole, Whole]);
+        assert_eq!(faults_in(&links), [Whole, Whole, Whole]);
         assert!(links.is_whole());
     }
 

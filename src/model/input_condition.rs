@@ -25,10 +25,10 @@ fn number(text: &str) -> Option<f64> {
 }
 
 /// Integers are compared exactly, even beyond 53 bits.
-fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
-    match (one.parse::<i128>(), other.parse::<i128>()) {
-        (Ok(one), Ok(other)) => Some(one.cmp(&other)),
-        _ => number(one)?.partial_cmp(&number(other)?),
+fn compare_numbers(left: &str, other: &str) -> Option<Ordering> {
+    match (left.parse::<i128>(), other.parse::<i128>()) {
+        (Ok(left), Ok(other)) => Some(left.cmp(&other)),
+        _ => number(left)?.partial_cmp(&number(other)?),
     }
 }
 
@@ -51,7 +51,9 @@ impl InputCondition {
                 .filter(|inner| !inner.contains(quote))
         });
         let is_word = !constant.is_empty()
-            && !constant.contains(|one: char| one.is_whitespace() || "=!<>&|\"'".contains(one));
+            && !constant.contains(|character: char| {
+                character.is_whitespace() || "=!<>&|\"'".contains(character)
+            });
         let constant = match quoted {
             Some(inner) => Constant::Text(inner.to_owned()),
             None if !is_word => return None,

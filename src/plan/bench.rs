@@ -299,8 +299,11 @@ impl Workload {
     }
 
     fn config(&self, owner: Owner) -> String {
-        let own = self.properties.iter().filter(|((of, _), _)| *of == owner);
-        let config = InlineTable::from_iter(own.map(|((_, name), value)| (name, value)));
+        let owned = self
+            .properties
+            .iter()
+            .filter(|((property_owner, _), _)| *property_owner == owner);
+        let config = InlineTable::from_iter(owned.map(|((_, name), value)| (name, value)));
         if config.is_empty() {
             String::new()
         } else {

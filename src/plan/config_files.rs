@@ -82,10 +82,10 @@ pub(crate) fn embed_for(
 /// Where the relative paths of a plan start. The plan has not been checked yet.
 fn directory(plan: &Path, text: &str) -> PathBuf {
     let written: toml::Table = text.parse().unwrap_or_default();
-    let own = written.get("directory").and_then(toml::Value::as_str);
+    let directory = written.get("directory").and_then(toml::Value::as_str);
     plan.parent()
         .unwrap_or(Path::new(""))
-        .join(own.unwrap_or_default())
+        .join(directory.unwrap_or_default())
 }
 
 /// The files that a plan names but has not embedded. Invalid TOML yields none, and is reported when

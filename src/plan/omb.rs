@@ -113,7 +113,7 @@ pub(crate) fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<S
         .name
         .as_deref()
         .unwrap_or_default()
-        .split(|one: char| !one.is_ascii_alphanumeric())
+        .split(|character: char| !character.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty());
     workload.name = std::iter::once("omb")
         .chain(name)

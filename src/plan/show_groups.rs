@@ -96,10 +96,10 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
         if app.count == 1 { "" } else { "s" }
     )];
     lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
-    lines.extend(app.compose.as_ref().map(|of| {
+    lines.extend(app.compose.as_ref().map(|service| {
         format!(
             "  service {} of {:?}, with {:?}",
-            of.service, of.file, of.with
+            service.service, service.file, service.with
         )
     }));
     lines.extend(
@@ -129,12 +129,13 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
 }
 
 /// The lists of paths that the plan gives.
-fn compose_paths(of: &ComposeService) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
+fn compose_paths(service: &ComposeService) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
     let mounts = [
-        ("private_mounts", &of.private_mounts),
-        ("shared_mounts", &of.shared_mounts),
+        ("private_mounts", &service.private_mounts),
+        ("shared_mounts", &service.shared_mounts),
     ];
-    of.overrides
+    service
+        .overrides
         .iter()
         .map(|paths| ("overrides", paths))
         .chain(mounts.into_iter().filter(|(_, paths)| !paths.is_empty()))
@@ -158,9 +159,10 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         "env": mask_env(&app.program.env),
         "start_within_ms": millis(app.start_within),
     });
-    let compose = app.compose.as_ref().map(|of| {
-        let mut compose = json!({ "file": of.file, "service": of.service, "with": of.with });
-        for (key, paths) in compose_paths(of) {
+    let compose = app.compose.as_ref().map(|service| {
+        let mut compose =
+            json!({ "file": service.file, "service": service.service, "with": service.with });
+        for (key, paths) in compose_paths(service) {
             compose[key] = json!(paths);
         }
         compose

@@ -98,11 +98,12 @@ impl BrokerProbe {
         sample: &[BrokerSecond],
         brokers: &[(BrokerId, &HostPort)],
     ) -> Vec<FollowerSample> {
-        let led = sample.iter().flat_map(|one| {
-            one.led
+        let led = sample.iter().flat_map(|sample| {
+            sample
+                .led
                 .iter()
                 .flat_map(|led| &led.probed)
-                .map(|end| (one.node, end))
+                .map(|end| (sample.node, end))
         });
         let waiting = Vec::from_iter(led.filter(|(_, end)| {
             end.high_watermark.is_some() && end.log_end_offset > end.high_watermark
@@ -130,9 +131,10 @@ impl BrokerProbe {
         let mut samples = Vec::new();
         for (leader, end) in waiting {
             let partition = partition_of(end);
-            let behind = ends.iter().filter(|(_, own)| {
-                own.get(&partition)
-                    .is_some_and(|own| Some(*own) < end.log_end_offset)
+            let behind = ends.iter().filter(|(_, broker_ends)| {
+                broker_ends
+                    .get(&partition)
+                    .is_some_and(|offset| Some(*offset) < end.log_end_offset)
             });
             let behind = Vec::from_iter(behind.map(|(broker, _)| *broker));
             if !behind.is_empty() {

@@ -54,7 +54,7 @@ fn topic_view(name: &str, id: u128, partitions: &[(i32, i32)]) -> TopicView {
 
 /// The same partitions in the controller's representation.
 pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
-    let of = |(name, id, partitions): &TopicSample<'_>| {
+    let topic_view = |(name, id, partitions): &TopicSample<'_>| {
         let state = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionState {
             topic: (*name).into(),
             topic_id: topic_id(*id),
@@ -69,7 +69,7 @@ pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
         };
         (0..).zip(*partitions).map(state).collect::<Vec<_>>()
     };
-    topics.iter().flat_map(of).collect()
+    topics.iter().flat_map(topic_view).collect()
 }
 
 /// Brokers in the controller's representation. A negative ID means fenced.

@@ -189,7 +189,7 @@ fn of_consumer_protocol(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
 }
 
 fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
-    let own = |key, default: i64| {
+    let millis = |key, default: i64| {
         group
             .property(key)
             .and_then(|value| value.parse().ok())
@@ -201,9 +201,9 @@ fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Reje
             .and_then(|value| value.trim().parse().ok())
             .unwrap_or(default)
     };
-    let session = own(SESSION_TIMEOUT, 45_000);
-    let heartbeat = own(HEARTBEAT_INTERVAL, 3_000);
-    let poll = own("max.poll.interval.ms", 300_000);
+    let session = millis(SESSION_TIMEOUT, 45_000);
+    let heartbeat = millis(HEARTBEAT_INTERVAL, 3_000);
+    let poll = millis("max.poll.interval.ms", 300_000);
     let min = limit("group.min.session.timeout.ms", 6_000);
     let max = limit("group.max.session.timeout.ms", 1_800_000);
     let mut found = Vec::new();
@@ -339,7 +339,7 @@ pub(super) fn translate(
             Err((message, hint)) => {
                 // librdkafka's own `metadata.max.age.ms` can be longer than its refresh interval.
                 let namesake = client_catalog::find(engine, Client::Consumer, key)
-                    .and_then(|own| Some((own.name, own.check(value).ok()?)));
+                    .and_then(|definition| Some((definition.name, definition.check(value).ok()?)));
                 return namesake.ok_or_else(|| rejection(key, message, hint));
             }
         },
@@ -370,7 +370,7 @@ fn unknown(key: &str) -> Rejection {
 }
 
 fn assignors(value: &str, engine: EngineKind) -> Result<String, Rejection> {
-    let one = |word: &str| {
+    let assignor = |word: &str| {
         let word = word.trim().trim_start_matches(ASSIGNOR_PACKAGE);
         let is_word = |name: &str| !name.is_empty() && name.eq_ignore_ascii_case(word);
         match ASSIGNORS
@@ -393,7 +393,10 @@ fn assignors(value: &str, engine: EngineKind) -> Result<String, Rejection> {
             Some((.., name)) => Ok(name.to_owned()),
         }
     };
-    let names = value.split(',').map(one).collect::<Result<Vec<_>, _>>()?;
+    let names = value
+        .split(',')
+        .map(assignor)
+        .collect::<Result<Vec<_>, _>>()?;
     if names.len() > 1 && names.iter().any(|name| name == "cooperative-sticky") {
         return Err(rejection(
             STRATEGY,

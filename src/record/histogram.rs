@@ -299,10 +299,10 @@ mod tests {
         let mut all = LatencyHistogram::new();
         let mut merged = LatencyHistogram::new();
         for (times, value_us) in (1..).zip(values) {
-            let mut one = LatencyHistogram::new();
-            one.record_n(value_us, times);
+            let mut single = LatencyHistogram::new();
+            single.record_n(value_us, times);
             all.record_n(value_us, times);
-            merged.merge(&one).unwrap();
+            merged.merge(&single).unwrap();
         }
         assert_eq!(
             merged.values().collect::<Vec<_>>(),

@@ -70,12 +70,12 @@ pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
             .iter()
             .map(move |(partition, samples)| (app, partition, samples))
     });
-    let offsets = offsets.flat_map(|(app, of, samples)| {
+    let offsets = offsets.flat_map(|(app, partition, samples)| {
         samples.iter().map(|sample| {
             [
                 app.name.clone(),
-                of.topic.to_string(),
-                of.partition.to_string(),
+                partition.topic.to_string(),
+                partition.partition.to_string(),
                 sample.at_ms.to_string(),
                 cell(sample.position),
                 cell(sample.committed),

@@ -21,10 +21,10 @@ fn volume(rate: f64) -> String {
 }
 
 fn cells(estimate: Option<Estimate>, show: fn(f64) -> String) -> [String; 2] {
-    estimate.map_or(["unknown".to_owned(), String::new()], |of| {
+    estimate.map_or(["unknown".to_owned(), String::new()], |estimate| {
         [
-            show(of.value),
-            format!("{} to {}", show(of.low), show(of.high)),
+            show(estimate.value),
+            format!("{} to {}", show(estimate.low), show(estimate.high)),
         ]
     })
 }

@@ -58,18 +58,22 @@ pub(super) fn write(folder: &Path, groups: &[ConsumerGroup]) -> Result<()> {
 }
 
 fn samples(history: &History) -> Rows {
-    let rows = history.samples.iter().map(|(source, one)| {
+    let rows = history.samples.iter().map(|(source, sample)| {
         let known = |count| (!history.is_from_wire).then_some(count);
         let counts = row![
-            cell(history.of_fetches(one.processed)),
-            cell(known(one.reread)),
-            cell(known(one.two_owners)),
-            one.commits,
-            one.commit_failures,
-            cell(one.from_followers)
+            cell(history.of_fetches(sample.processed)),
+            cell(known(sample.reread)),
+            cell(known(sample.two_owners)),
+            sample.commits,
+            sample.commit_failures,
+            cell(sample.from_followers)
         ];
         [
-            row![millis(source.at_us), cell(one.lag), cell(one.committed_lag)],
+            row![
+                millis(source.at_us),
+                cell(sample.lag),
+                cell(sample.committed_lag)
+            ],
             counts,
         ]
         .concat()
@@ -78,39 +82,39 @@ fn samples(history: &History) -> Rows {
 }
 
 fn rebalances(history: &History) -> Rows {
-    let rows = history.rebalances.iter().map(|(source, one)| {
+    let rows = history.rebalances.iter().map(|(source, rebalance)| {
         row![
             cell(source.step),
-            one.generation,
-            millis(one.during.start),
-            length_ms(&one.during),
-            code(one.trigger),
-            one.revoked,
-            one.moved
+            rebalance.generation,
+            millis(rebalance.during.start),
+            length_ms(&rebalance.during),
+            code(rebalance.trigger),
+            rebalance.revoked,
+            rebalance.moved
         ]
     });
     rows.collect()
 }
 
 fn pauses(history: &History) -> Rows {
-    let rows = history.pauses.iter().map(|(source, one)| {
-        let parts: Vec<String> = one
+    let rows = history.pauses.iter().map(|(source, pause)| {
+        let parts: Vec<String> = pause
             .breakdown
             .iter()
             .map(|part| format!("{}={}", part.cause.code(), part.duration_ms))
             .collect();
         let prefix = row![
             cell(source.step),
-            one.partition.topic,
-            one.partition.partition
+            pause.partition.topic,
+            pause.partition.partition
         ];
         [
             prefix,
             row![
-                millis(one.during.start),
-                length_ms(&one.during),
-                one.resumed,
-                one.proof.reason.cause.code(),
+                millis(pause.during.start),
+                length_ms(&pause.during),
+                pause.resumed,
+                pause.proof.reason.cause.code(),
                 parts.join(" ")
             ],
         ]
@@ -135,20 +139,20 @@ fn owners(history: &History) -> Rows {
 }
 
 fn anomalies(history: &History) -> Rows {
-    let rows = history.anomalies.iter().flatten().map(|(source, one)| {
+    let rows = history.anomalies.iter().flatten().map(|(source, anomaly)| {
         let prefix = row![
             cell(source.step),
-            code(one.kind),
-            one.partition.topic,
-            one.partition.partition
+            code(anomaly.kind),
+            anomaly.partition.topic,
+            anomaly.partition.partition
         ];
         [
             prefix,
             row![
-                one.first_offset,
-                one.last_offset,
-                one.records,
-                millis(one.at_us)
+                anomaly.first_offset,
+                anomaly.last_offset,
+                anomaly.records,
+                millis(anomaly.at_us)
             ],
         ]
         .concat()

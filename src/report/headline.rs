@@ -350,10 +350,10 @@ fn consumers(findings: &Findings) -> Option<HeadlineRow> {
 
 /// Skipped and reprocessed records always appear; the rarer findings only when there are some.
 fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
-    let sum = |of: fn(&ConsumerGroup) -> Option<u64>| {
+    let sum = |field: fn(&ConsumerGroup) -> Option<u64>| {
         all.iter()
             .filter(|group| !group.is_app)
-            .filter_map(of)
+            .filter_map(field)
             .reduce(|sum, count| sum + count)
     };
     let is_exact = all
@@ -436,11 +436,11 @@ fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
 }
 
 fn transactions(findings: &Findings) -> Option<HeadlineRow> {
-    let sum = |of: fn(&TransactionCounts) -> Option<u64>| {
+    let sum = |field: fn(&TransactionCounts) -> Option<u64>| {
         findings
             .transactions
             .values()
-            .filter_map(of)
+            .filter_map(field)
             .reduce(|sum, count| sum + count)
     };
     let committed = sum(|counts| Some(counts.committed))?;

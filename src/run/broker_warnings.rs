@@ -111,10 +111,11 @@ fn warnings_during_the_load_are_counted_by_second_and_kind() {
         10 * SECOND_US,
         &(5 * SECOND_US..20 * SECOND_US),
     );
-    let found = Vec::from_iter(found.iter().flat_map(|of| {
-        of.observations
+    let found = Vec::from_iter(found.iter().flat_map(|second| {
+        second
+            .observations
             .iter()
-            .map(|observation| (of.second, observation.count, &*observation.text))
+            .map(|observation| (second.second, observation.count, &*observation.text))
     }));
     let error = "ERROR [ReplicaManager broker=1] Error on partition orders-0 \
                  (InvalidRecordException: Compacted topic cannot accept message without key)";

@@ -345,7 +345,7 @@ impl Existing {
             has_client_containers: workload::of(&plan)
                 .iter()
                 .flatten()
-                .any(|one| one.needs().contains(&Capability::ClientContainers)),
+                .any(|workload| workload.needs().contains(&Capability::ClientContainers)),
             writers_stop_time: Duration::ZERO,
             uses: uses(&plan),
             steps: flatten(&plan.steps).into_iter().map(step_access).collect(),

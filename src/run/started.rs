@@ -122,7 +122,7 @@ pub(super) fn criteria(plan: &Scenario) -> impl Iterator<Item = Event> {
 fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
     let (key, value) = plan.existing.as_ref().map_or_else(
         || ("kafka", plan.cluster.kafka.clone()),
-        |of| (EXISTING_CLUSTER, of.cluster_id.clone()),
+        |existing| (EXISTING_CLUSTER, existing.cluster_id.clone()),
     );
     let mut versions = BTreeMap::from([
         ("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),

@@ -74,7 +74,7 @@ impl StepObserver for StepRecorder {
         let was_controller = nodes
             .iter()
             .map(|node| node.was_controller)
-            .reduce(|any, one| any.zip(one).map(|(a, b)| a || b))
+            .reduce(|any, was_controller| any.zip(was_controller).map(|(a, b)| a || b))
             .flatten();
         let request = Event::StepRequested {
             step: step.number,

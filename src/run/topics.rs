@@ -315,11 +315,16 @@ pub(super) async fn delete_all(
     prefix: &str,
 ) -> Result<(), RunError> {
     let view = admin.metadata(None).await.map_err(TopicsError::from)?;
-    let own = view
+    let run_topics = view
         .topics
         .into_iter()
         .filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix));
-    delete(admin, nodes, &Vec::from_iter(own.map(|topic| topic.name))).await
+    delete(
+        admin,
+        nodes,
+        &Vec::from_iter(run_topics.map(|topic| topic.name)),
+    )
+    .await
 }
 
 async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<(), RunError> {

@@ -265,9 +265,9 @@ mod tests {
 
     #[test]
     fn only_existing_records_are_deleted() {
-        let offsets = |of: &[i64]| {
+        let offsets = |ends: &[i64]| {
             (0..)
-                .zip(of)
+                .zip(ends)
                 .map(|(index, offset)| (crate::ids::orders(index), *offset))
                 .collect::<Offsets>()
         };

@@ -149,11 +149,11 @@ impl JobSettings {
             .end_at
             .most
             .saturating_add(self.schedule_within + START_TIMEOUT + Duration::from_secs(3_600));
-        let own = self
+        let given = self
             .annotations
             .iter()
             .map(|(key, value)| (key.as_str(), value.as_str()));
-        let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect_tree();
+        let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(given).collect_tree();
         let spec = json!({
             "completionMode": "Indexed",
             "completions": count,

@@ -41,13 +41,13 @@ pub(super) fn status_of(pod: &Value) -> PodStatus {
     let condition = |kind: &str, holds: &str| {
         items(&status["conditions"])
             .iter()
-            .find(|of| of["type"] == kind && of["status"] == holds)
+            .find(|condition| condition["type"] == kind && condition["status"] == holds)
     };
     let container = items(&status["containerStatuses"])
         .iter()
         .find(|container| container["name"] == "worker");
     let state = container.map_or(&Value::Null, |container| &container["state"]);
-    let message = |of: &Value| last_line(text(&of["message"]));
+    let message = |status: &Value| last_line(text(&status["message"]));
     let ended = &state["terminated"];
     let waiting = &state["waiting"];
     PodStatus::Failed(match text(&waiting["reason"]) {

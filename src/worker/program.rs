@@ -242,8 +242,8 @@ impl Worker {
         let plan = crate::plan::read("the plan", &plan)
             .map_err(|_| "it rejects the plan; it must be the same build as the coordinator")?
             .plan;
-        let own = plan.clone();
-        let contents = tokio::task::spawn_blocking(move || contents.load(&own))
+        let loaded_plan = plan.clone();
+        let contents = tokio::task::spawn_blocking(move || contents.load(&loaded_plan))
             .await
             .map_err(|error| error.to_string())??;
         let credentials = credentials
@@ -328,8 +328,8 @@ impl Worker {
                 match commands.recv().await {
                     // Records sent while the command was in flight must count as due.
                     Some(LoadCommand::StopSending(end)) => {
-                        for of in &handles {
-                            of.stop_sending(Moment(end).max(self.clock.now()));
+                        for handle in &handles {
+                            handle.stop_sending(Moment(end).max(self.clock.now()));
                         }
                     }
                     Some(LoadCommand::Finish(drain)) => break drain,

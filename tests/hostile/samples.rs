@@ -109,8 +109,8 @@ fn sample<R: Request>(version: i16, response: &R::Response) -> Sample {
 
 const ORDERS: Uuid = Uuid::from_u128(7);
 
-fn name(of: &str) -> TopicName {
-    TopicName(text(of))
+fn name(name: &str) -> TopicName {
+    TopicName(text(name))
 }
 
 /// The broker's supported versions, with Produce up to `produce_max`.

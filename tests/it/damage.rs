@@ -186,7 +186,7 @@ fn judged(archive: &str) -> (String, Value) {
 #[test]
 fn retention_is_the_cause_of_what_a_group_skipped_and_the_counts_of_readers_are_not_added() {
     let (summary, run) = judged("damage/retention");
-    let own = run["damage"]
+    let builtin = run["damage"]
         .as_array()
         .unwrap()
         .iter()
@@ -194,7 +194,11 @@ fn retention_is_the_cause_of_what_a_group_skipped_and_the_counts_of_readers_are_
     // Of 13,200 records, the group processed 1,606, and 2,751 were still in the log.
     let expected = json!([["skipped", "retention", 13_200 - 1_606 - 2_751]]);
     assert_eq!(
-        Value::from_iter(own.map(|of| json!([of["kind"], of["cause"], of["records"]]))),
+        Value::from_iter(builtin.map(|damage| json!([
+            damage["kind"],
+            damage["cause"],
+            damage["records"]
+        ]))),
         expected
     );
     assert!(
@@ -210,7 +214,7 @@ fn advice<'a>(run: &'a Value, cause: &str) -> Vec<Vec<&'a str>> {
             .as_array()
             .unwrap()
             .iter()
-            .map(|of| of["setting"].as_str().unwrap())
+            .map(|advice| advice["setting"].as_str().unwrap())
             .collect()
     };
     run["incidents"]

@@ -54,10 +54,12 @@ impl Fake {
     }
 
     fn chaos(&self, arguments: &str) -> Command {
-        let (own, script) = arguments
+        let (options, script) = arguments
             .split_once(" -- ")
-            .map_or((arguments, None), |(own, script)| (own, Some(script)));
-        let mut command = chaos(&Vec::from_iter(own.split(' ')));
+            .map_or((arguments, None), |(options, script)| {
+                (options, Some(script))
+            });
+        let mut command = chaos(&Vec::from_iter(options.split(' ')));
         command
             .args(["--bootstrap", &self.listeners[0].to_string()])
             .args(script.iter().flat_map(|script| ["--", "sh", "-c", script]));

@@ -419,29 +419,30 @@ fn links_between_nodes() {
 
 #[test]
 fn requesters() {
-    let of = |keys: &str| format!("[[requesters]]\n{keys}\n[phases]");
+    let requesters = |keys: &str| format!("[[requesters]]\n{keys}\n[phases]");
     let cases = [
-        of("name = \"storm\"\nlist = \"all\""),
-        of("name = \"storm\"\nrate = \"5/s\""),
-        of("name = \"storm\"\nrate = \"max\"\nlist = \"all\""),
-        of("name = \"storm\"\nrate = \"5/s\"\nlist = \"every\""),
-        of("name = \"storm\"\nrate = \"5/s\"\nlist = [\"order\"]"),
-        of("name = \"storm\"\nrate = \"5/s\"\nlist = []"),
-        of("name = \"storm\"\nrate = \"5/s\"\nlist = 5"),
-        of("name = \"steady\"\nrate = \"5/s\"\nlist = \"none\""),
-        of(
+        requesters("name = \"storm\"\nlist = \"all\""),
+        requesters("name = \"storm\"\nrate = \"5/s\""),
+        requesters("name = \"storm\"\nrate = \"max\"\nlist = \"all\""),
+        requesters("name = \"storm\"\nrate = \"5/s\"\nlist = \"every\""),
+        requesters("name = \"storm\"\nrate = \"5/s\"\nlist = [\"order\"]"),
+        requesters("name = \"storm\"\nrate = \"5/s\"\nlist = []"),
+        requesters("name = \"storm\"\nrate = \"5/s\"\nlist = 5"),
+        requesters("name = \"steady\"\nrate = \"5/s\"\nlist = \"none\""),
+        requesters(
             "name = \"storm\"\nrate = \"5/s\"\nlist = \"none\"\nactive = { from = \"5s\", until = \
              \"5s\" }",
         ),
-        of("name = \"storm\"\nrate = \"5/s\"\nlist = \"none\"\ntopics = [\"orders\"]"),
+        requesters("name = \"storm\"\nrate = \"5/s\"\nlist = \"none\"\ntopics = [\"orders\"]"),
     ];
     let cases: Vec<(&str, &str)> = cases
         .iter()
         .map(|case| ("[phases]", case.as_str()))
         .collect();
     insta::assert_snapshot!(diagnostics_of(&cases));
-    let valid =
-        of("name = \"storm\"\ncount = 20\nrate = \"30/min\"\nlist = [\"audit\", \"orders\"]");
+    let valid = requesters(
+        "name = \"storm\"\ncount = 20\nrate = \"30/min\"\nlist = [\"audit\", \"orders\"]",
+    );
     let text = BASE.replacen("[phases]", &valid, 1).replacen(
         ROLLING,
         "link = { from = \"clients\", to = 2, group = \"storm\", fault = \"reset\" }",

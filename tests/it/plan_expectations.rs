@@ -56,7 +56,7 @@ fn windows_of_expectations() {
 #[test]
 fn a_plan_without_steps_has_no_step_metrics() {
     let (plan, _) = BASE.split_once("[[step]]").unwrap();
-    let of = |lines: &str| {
+    let problems_with = |lines: &str| {
         problems(&format!(
             "{plan}[[expect]]\nmetric = {lines}\nis = \"== 0\"\n"
         ))
@@ -73,10 +73,14 @@ fn a_plan_without_steps_has_no_step_metrics() {
             "the plan has no step that changes the cluster",
         ),
     ] {
-        assert!(of(lines).contains(expected), "{lines}: {}", of(lines));
+        assert!(
+            problems_with(lines).contains(expected),
+            "{lines}: {}",
+            problems_with(lines)
+        );
     }
-    assert_eq!(of("\"outage.max\"\nwindow = \"run\""), "");
-    assert_eq!(of("\"outage.hang\""), "");
+    assert_eq!(problems_with("\"outage.max\"\nwindow = \"run\""), "");
+    assert_eq!(problems_with("\"outage.hang\""), "");
 }
 
 #[test]

@@ -202,14 +202,14 @@ fn librdkafka_names_reach_librdkafka() {
         )
     };
     assert_eq!(passed(LIBRDKAFKA), "message.timeout.ms=3000");
-    let own = LIBRDKAFKA.replace("message.timeout.ms", "batch.num.messages");
-    assert_eq!(passed(&own), "batch.num.messages=3000");
+    let librdkafka_only = LIBRDKAFKA.replace("message.timeout.ms", "batch.num.messages");
+    assert_eq!(passed(&librdkafka_only), "batch.num.messages=3000");
     assert_eq!(
-        messages(&own.replace("3000", "0")),
+        messages(&librdkafka_only.replace("3000", "0")),
         ["Error: `batch.num.messages` must be between 1 and 1000000"]
     );
     assert_eq!(
-        messages(&own.replace("\"librdkafka\"", "'java'")),
+        messages(&librdkafka_only.replace("\"librdkafka\"", "'java'")),
         ["Error: the java engine has no property `batch.num.messages`"]
     );
 }

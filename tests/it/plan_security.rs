@@ -124,7 +124,7 @@ fn no_property_of_a_plan_holds_a_secret() {
 
 #[test]
 fn a_plan_names_the_source_of_the_password() {
-    let of = |lines: &str| {
+    let security_of = |lines: &str| {
         plan::read("plan.toml", &secured(lines))
             .unwrap()
             .plan
@@ -145,13 +145,13 @@ fn a_plan_names_the_source_of_the_password() {
         ),
     ];
     for (line, expected) in rows {
-        let security = of(&format!("{login}\n{line}"));
+        let security = security_of(&format!("{login}\n{line}"));
         assert_eq!(
             (security.protocol(), security.login.unwrap().password),
             ("SASL_SSL", expected)
         );
     }
-    let tls = of("protocol = \"SSL\"\nvalid = \"2min\"");
+    let tls = security_of("protocol = \"SSL\"\nvalid = \"2min\"");
     assert_eq!(
         (tls.login, tls.valid),
         (None, Some(std::time::Duration::from_secs(120)))

@@ -151,10 +151,10 @@ fn causes(folder: &Path, events: impl Iterator<Item = Value>) -> BTreeSet<(Strin
     .unwrap();
     let run: Value = serde_json::from_str(&Replay::read(folder).unwrap().json().unwrap()).unwrap();
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let pair = |client: &Value, of: &Value| {
+    let pair = |client: &Value, outage: &Value| {
         (
             client.as_str().unwrap_or_default().to_owned(),
-            of["cause"].as_str().unwrap().to_owned(),
+            outage["cause"].as_str().unwrap().to_owned(),
         )
     };
     let mut all = BTreeSet::from_iter(
@@ -185,12 +185,12 @@ fn misleading(text: &str) -> String {
         plan.remove(key);
     }
     let mut change = |list: &str, edit: &dyn Fn(&mut Table)| {
-        for one in plan
+        for table in plan
             .get_mut(list)
             .into_iter()
             .flat_map(|list| list.as_array_mut().unwrap())
         {
-            edit(one.as_table_mut().unwrap());
+            edit(table.as_table_mut().unwrap());
         }
     };
     let set = |entry: &mut Table, key: &str, value: toml::Value| {

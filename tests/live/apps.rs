@@ -20,7 +20,7 @@ fn impact<'a>(run: &'a Value, name: &str, incident: &str) -> &'a Value {
         .as_array()
         .unwrap()
         .iter()
-        .position(|one| one["name"].as_str().unwrap().starts_with(incident));
+        .position(|candidate| candidate["name"].as_str().unwrap().starts_with(incident));
     &app(run, name)["incidents"]
         [number.unwrap_or_else(|| panic!("no {incident} in {}", run["incidents"]))]
 }
@@ -281,12 +281,15 @@ mod full {
                 .into_iter()
                 .map(|mut event| event["observed"].take()),
         );
-        let own = outages(results.events(&["gap"]).into_iter());
+        let wire_outages = outages(results.events(&["gap"]).into_iter());
         // The agreement depends on the machine's load, so it is printed but not asserted.
         support::progress(&format!(
-            "outages in ms by the wire {wire:?}, by the producer {own:?}"
+            "outages in ms by the wire {wire:?}, by the producer {wire_outages:?}"
         ));
-        assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
+        assert_eq!(
+            Vec::from_iter(wire.keys()),
+            Vec::from_iter(wire_outages.keys())
+        );
         let replayed = from_proxy_events(&results, "native");
         for field in ["cause", "stalled_pairs"] {
             assert_eq!(

@@ -64,13 +64,13 @@ fn checked(results: Results) -> Results {
     ]
     .map(|count| &flow[count]);
     assert_eq!(counts, [240, 240, 0, 6, 6, 1, 1], "{flow}");
-    let commands = Vec::from_iter(
-        run["commands"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|of| json!([of["name"], of["exit_code"], of["last_output"]])),
-    );
+    let commands = Vec::from_iter(run["commands"].as_array().unwrap().iter().map(|command| {
+        json!([
+            command["name"],
+            command["exit_code"],
+            command["last_output"]
+        ])
+    }));
     assert_eq!(
         json!(commands),
         json!([

@@ -416,7 +416,7 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
 }
 
 /// Both clusters have the same cluster ID, node IDs and pod names.
-fn pods_of_another_cluster_are_rejected(own: &Namespace, other: &Namespace) {
+fn pods_of_another_cluster_are_rejected(namespace: &Namespace, other: &Namespace) {
     let containers = || {
         other.kubectl(
             "get pods -l app=kafka -o jsonpath={.items[*].status.containerStatuses[0].containerID}",
@@ -424,11 +424,11 @@ fn pods_of_another_cluster_are_rejected(own: &Namespace, other: &Namespace) {
         )
     };
     let before = containers();
-    own.write(
+    namespace.write(
         "kill.toml",
         &plan(3, "[[step]]\nat = '0s'\nkill = { broker = 1 }\n"),
     );
-    let output = own
+    let output = namespace
         .chaos(&format!(
             "run kill.toml --allow-faults --broker-pods app=kafka --broker-namespace {}",
             other.name

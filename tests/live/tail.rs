@@ -240,18 +240,18 @@ async fn assert_matches_metadata(image: &Image, admin: &Admin) {
         topic
             .partitions
             .iter()
-            .map(move |(index, of)| (id, topic, index, of))
+            .map(move |(index, partition)| (id, topic, index, partition))
     });
     let mut ours: Vec<_> = ours
-        .map(|(id, topic, index, of)| {
+        .map(|(id, topic, index, partition)| {
             (
                 topic.name.clone(),
                 Some(*id),
                 *index,
-                of.leader,
-                Some(of.leader_epoch),
-                of.replicas.clone(),
-                of.isr.clone(),
+                partition.leader,
+                Some(partition.leader_epoch),
+                partition.replicas.clone(),
+                partition.isr.clone(),
             )
         })
         .collect();
@@ -266,15 +266,15 @@ async fn assert_matches_metadata(image: &Image, admin: &Admin) {
                 .map(move |partition| (topic, partition))
         });
         theirs = partitions
-            .map(|(topic, of)| {
+            .map(|(topic, partition)| {
                 (
                     topic.name.clone(),
                     topic.id,
-                    of.partition,
-                    of.leader,
-                    of.leader_epoch,
-                    of.replicas.clone(),
-                    of.isr.clone(),
+                    partition.partition,
+                    partition.leader,
+                    partition.leader_epoch,
+                    partition.replicas.clone(),
+                    partition.isr.clone(),
                 )
             })
             .collect();

@@ -220,14 +220,18 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
         fenced.json["findings"][0]["partition_count"],
         (topics - 1) / 3
     );
-    let one = until(&["--bootstrap", bootstrap, "--topic", "orders"], "down").await;
-    one.expect(
+    let one_topic = until(&["--bootstrap", bootstrap, "--topic", "orders"], "down").await;
+    one_topic.expect(
         "it is fenced, by a topic that has other replicas",
         1,
         "down",
         &format!("Broker {paused} is down"),
     );
-    assert!(one.causes().contains(&"out_of_sync"), "{:?}", one.causes());
+    assert!(
+        one_topic.causes().contains(&"out_of_sync"),
+        "{:?}",
+        one_topic.causes()
+    );
 
     watching.wait_for("fenced no -> yes");
     cluster.unpause(BrokerId(paused)).await.unwrap();
@@ -267,17 +271,17 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
         .filter(|controller| controller["active"] == true);
     assert_eq!(active.count(), 1, "{:#}", traced.json["controllers"]);
 
-    let one = trace(&["--bootstrap", bootstrap, "--topic", "orders"]);
-    one.expect("one topic", 0, "", "1 partition in 1 topic");
+    let one_topic = trace(&["--bootstrap", bootstrap, "--topic", "orders"]);
+    one_topic.expect("one topic", 0, "", "1 partition in 1 topic");
     assert_eq!(
-        one.json["partitions"][0]["versions"]
+        one_topic.json["partitions"][0]["versions"]
             .as_array()
             .unwrap()
             .len(),
         1
     );
     assert_eq!(
-        one.json["partitions"][0]["elr"],
+        one_topic.json["partitions"][0]["elr"],
         serde_json::json!([]),
         "the ELR was requested and is empty"
     );

@@ -95,7 +95,7 @@ pub(crate) fn assert_second_is_lost(results: &Results, why: &str) {
             .as_array()
             .unwrap()
             .iter()
-            .all(|of| (of["state"] == "finished") == (of["worker"] != 2)),
+            .all(|worker| (worker["state"] == "finished") == (worker["worker"] != 2)),
         "{}",
         run["workers"]
     );

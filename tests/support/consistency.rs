@@ -214,13 +214,16 @@ impl Outputs<'_> {
 
     fn failures(&mut self) {
         let run = self.run;
-        let own = || {
+        let built_in = || {
             list(&run["groups"])
                 .iter()
                 .filter(|group| group["engine"] != "app")
         };
-        let [failed, indeterminate] = ["failed", "indeterminate"]
-            .map(|of| own().map(|group| number(&group["totals"][of])).sum::<i64>());
+        let [failed, indeterminate] = ["failed", "indeterminate"].map(|key| {
+            built_in()
+                .map(|group| number(&group["totals"][key]))
+                .sum::<i64>()
+        });
         // A feeder without a problem is a detail.
         if failed > 0 || self.summary.contains("\nRecords  ") {
             let has_count = self
@@ -389,10 +392,10 @@ impl Outputs<'_> {
             let shared = clients
                 .filter(|client| client["name"] == name)
                 .map(|client| &client["overlap"]["outage_ms"]);
-            let own = list(&app["incidents"])
+            let outages = list(&app["incidents"])
                 .iter()
                 .map(|impact| &impact["longest_outage_ms"]);
-            let mut lengths = own
+            let mut lengths = outages
                 .chain(
                     list(&app["stalls"])
                         .iter()
@@ -431,11 +434,11 @@ impl Outputs<'_> {
             .iter()
             .filter(|flow| flow["summary"].to_string().contains("(lag)"))
         {
-            let mut own = list(&run["apps"])
+            let mut flow_apps = list(&run["apps"])
                 .iter()
                 .filter(|app| list(&flow["apps"]).contains(&app["name"]));
             self.require(
-                own.all(|app| list(&app["stalls"]).is_empty()),
+                flow_apps.all(|app| list(&app["stalls"]).is_empty()),
                 "an application that hangs is said to lag",
                 &flow["name"],
             );
@@ -468,12 +471,12 @@ impl Outputs<'_> {
 
     fn table(&mut self) {
         let run = self.run;
-        for (of, length) in self.lengths() {
-            let incident = &run["incidents"][usize::try_from(of - 1).unwrap()];
+        for (position, length) in self.lengths() {
+            let incident = &run["incidents"][usize::try_from(position - 1).unwrap()];
             let of_apps = list(&run["apps"])
                 .iter()
                 .flat_map(|app| list(&app["incidents"]))
-                .filter(|impact| impact["incident"] == of);
+                .filter(|impact| impact["incident"] == position);
             let of_groups = list(&incident["consumer_groups"])
                 .iter()
                 .map(|group| &group["longest_pause_ms"]);
@@ -485,12 +488,12 @@ impl Outputs<'_> {
             self.require(
                 known.any(|ms| seconds(number(ms)) == length),
                 "run.json lacks a length of the summary",
-                format!("{of}, {length}"),
+                format!("{position}, {length}"),
             );
             self.require(
-                self.page.contains(&format!("incident {of}, at ")),
+                self.page.contains(&format!("incident {position}, at ")),
                 "the page lacks an incident of the summary",
-                of,
+                position,
             );
         }
     }

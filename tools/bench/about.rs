@@ -79,8 +79,12 @@ impl Environment {
     }
 
     pub(crate) fn read(folder: &Path, part: &str) -> anyhow::Result<Self> {
-        let own = file_of(folder, part);
-        let path = if own.exists() { own } else { folder.join(FILE) };
+        let part_file = file_of(folder, part);
+        let path = if part_file.exists() {
+            part_file
+        } else {
+            folder.join(FILE)
+        };
         let text = fs::read_to_string(&path).with_context(|| {
             format!(
                 "cannot read {}: run `bench about` before measuring",

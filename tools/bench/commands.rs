@@ -200,13 +200,13 @@ fn children_cpu_seconds() -> anyhow::Result<f64> {
     Ok((stat.cutime + stat.cstime) as f64 / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// `own` is this program, which is also the application. The steps have the labels of the suite, so
+/// `own_program` is this program, which is also the application. The steps have the labels of the suite, so
 /// that `suite --report` grades them.
-fn plan_of(size: Size, own: &Path) -> anyhow::Result<String> {
+fn plan_of(size: Size, own_program: &Path) -> anyhow::Result<String> {
     let times = |scaled| if size == scaled { 10 } else { 1 };
     let partitions = 100 * times(Size::Partitions);
     let lines = 5_000 * times(Size::LogLines);
-    let own = serde_json::to_string(own)?;
+    let own_program = serde_json::to_string(own_program)?;
     let mut plan = format!(
         "name = 'commands'
         topic = [{{ name = 'in', partitions = {partitions}, replication = 1 }}]
@@ -228,7 +228,7 @@ fn plan_of(size: Size, own: &Path) -> anyhow::Result<String> {
         [[apps]]
         name = 'app'
         grace = '5s'
-        command = [{own}, 'logging-consumer', '{{bootstrap}}', 'in', '{lines}']
+        command = [{own_program}, 'logging-consumer', '{{bootstrap}}', 'in', '{lines}']
         "
     );
     let mut step =

@@ -208,15 +208,15 @@ mod tests {
     #[test]
     fn every_documented_command_line_is_accepted() {
         let text = include_str!("../../docs/measurements.md");
-        let of = |command: &str, name: &str| -> Vec<Vec<String>> {
+        let flags_for = |command: &str, name: &str| -> Vec<Vec<String>> {
             documented::flags(text, name)
                 .into_iter()
                 .map(|words| [vec![command.to_owned()], words].concat())
                 .collect()
         };
         let shown = [
-            of("paired", "BENCH_PAIRED_FLAGS"),
-            of("many", "BENCH_MANY_FLAGS"),
+            flags_for("paired", "BENCH_PAIRED_FLAGS"),
+            flags_for("many", "BENCH_MANY_FLAGS"),
             documented::commands(text, "--example bench -- "),
         ];
         assert!(

@@ -121,11 +121,11 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
 /// Returns the run that memory is measured against: the one-producer run of the same engine, or
 /// else of the native engine, since both are the same program with one client.
 fn base_of<'a>(rows: &'a [Row], row: &Row) -> Option<&'a Row> {
-    let of = |engine: &str| {
+    let single = |engine: &str| {
         rows.iter()
             .find(|base| base.engine == engine && base.producers == 1)
     };
-    of(&row.engine).or_else(|| of("native"))
+    single(&row.engine).or_else(|| single("native"))
 }
 
 fn text(value: Option<f64>) -> String {
@@ -182,7 +182,7 @@ recovery = "0s"
 impl Row {
     fn new(case: &Case, run: &Value) -> Self {
         let number = |pointer: &str| run.pointer(pointer).and_then(Value::as_u64);
-        let sum = |one: Option<u64>, other: Option<u64>| Some(one? + other?);
+        let sum = |first: Option<u64>, other: Option<u64>| Some(first? + other?);
         Self {
             engine: case.engine.clone(),
             producers: case.producers,
@@ -254,12 +254,15 @@ mod tests {
             engine: "librdkafka".to_owned(),
             ..run(500, 60_000)
         };
-        let own = Row {
+        let librdkafka = Row {
             engine: "librdkafka".to_owned(),
             ..run(1, 20_000)
         };
         assert_eq!(base_of(std::slice::from_ref(&base), &other), Some(&base));
-        assert_eq!(base_of(&[base.clone(), own.clone()], &other), Some(&own));
+        assert_eq!(
+            base_of(&[base.clone(), librdkafka.clone()], &other),
+            Some(&librdkafka)
+        );
         assert_eq!(base.lateness_p99_us, None, "unknown is not 0");
     }
 }

@@ -95,7 +95,7 @@ fn read(folder: &Path) -> anyhow::Result<Row> {
     let throughput = about
         .get("throughput")
         .and_then(Value::as_object)
-        .and_then(|one| one.iter().next());
+        .and_then(|throughput| throughput.iter().next());
     Ok(Row {
         benchmark: about
             .get("full_id")

@@ -111,8 +111,8 @@ impl FinishedRun {
 /// Returns `named`, or else `target/release/chaos` when this program is
 /// `target/release/examples/bench`.
 pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
-    let own = std::env::current_exe()?;
-    let beside = own
+    let executable = std::env::current_exe()?;
+    let beside = executable
         .parent()
         .and_then(Path::parent)
         .map(|folder| folder.join("chaos"));

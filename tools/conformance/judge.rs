@@ -155,10 +155,10 @@ fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
     let mut pairs = Vec::new();
     let mut control = Vec::new();
     for clients in by_run.values() {
-        let of = |client: &str| clients.get(client).map_or(&[][..], Vec::as_slice);
-        let java = [of(REFERENCE), of(CONTROL)].concat();
-        ours.extend(differences(of(NATIVE), &java));
-        control.extend(differences(of(CONTROL), of(REFERENCE)));
+        let values_of = |client: &str| clients.get(client).map_or(&[][..], Vec::as_slice);
+        let java = [values_of(REFERENCE), values_of(CONTROL)].concat();
+        ours.extend(differences(values_of(NATIVE), &java));
+        control.extend(differences(values_of(CONTROL), values_of(REFERENCE)));
         for (index, value) in java.iter().enumerate() {
             pairs.extend(java[index + 1..].iter().map(|other| (value - other).abs()));
         }
@@ -203,13 +203,13 @@ fn verdict(
     p95_difference: Option<f64>,
     tolerance: Option<f64>,
 ) -> Verdict {
-    let of = |client: &str| value_counts.get(client).copied().unwrap_or_default();
-    let nevers = of_nevers(of(NATIVE), of(REFERENCE), of(CONTROL));
+    let counts_of = |client: &str| value_counts.get(client).copied().unwrap_or_default();
+    let nevers = of_nevers(counts_of(NATIVE), counts_of(REFERENCE), counts_of(CONTROL));
     if nevers != Verdict::Within {
         return nevers;
     }
     if [NATIVE, REFERENCE, CONTROL]
-        .map(of)
+        .map(counts_of)
         .iter()
         .all(|value_counts| value_counts.numbers == 0 && value_counts.nevers > 0)
     {
@@ -253,16 +253,16 @@ fn of_nevers(ours: ValueCounts, java: ValueCounts, control: ValueCounts) -> Verd
     if ours.known() * (java.known() + control.known()) < PAIRS_MIN {
         return Verdict::Unknown;
     }
-    let (Some(own), Some(both)) = (ours.share(), java.and(control).share()) else {
+    let (Some(our_share), Some(both)) = (ours.share(), java.and(control).share()) else {
         return Verdict::Unknown;
     };
-    let (Some(one), Some(other)) = (java.share(), control.share()) else {
+    let (Some(java_share), Some(other)) = (java.share(), control.share()) else {
         return Verdict::Unknown;
     };
-    let tolerance = (one - other).abs() + SHARE_ROUNDING;
-    if own < both - tolerance {
+    let tolerance = (java_share - other).abs() + SHARE_ROUNDING;
+    if our_share < both - tolerance {
         Verdict::Below
-    } else if own > both + tolerance {
+    } else if our_share > both + tolerance {
         Verdict::Above
     } else {
         Verdict::Within
@@ -366,7 +366,7 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
         .iter()
         .filter(|row| row.metric == Metric::MetadataRequests)
     {
-        let of = |metric, producer: usize| {
+        let value_for = |metric, producer: usize| {
             let same = rows.iter().find(|other| {
                 other.metric == metric && other.client == row.client && other.group == row.group
             })?;
@@ -376,11 +376,13 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
             let Some(brokers) = number(brokers) else {
                 continue;
             };
-            let own = of(Metric::MetadataRequestsOwn, producer);
-            let cut_off = of(Metric::MetadataRequestsCutOff, producer);
-            let agree = match (own, cut_off) {
-                (Some(own), _) if !run.takes_nodes_down || own < brokers => Some(own == brokers),
-                (Some(own), Some(cut_off)) => Some(own <= brokers + cut_off),
+            let own_requests = value_for(Metric::MetadataRequestsOwn, producer);
+            let cut_off = value_for(Metric::MetadataRequestsCutOff, producer);
+            let agree = match (own_requests, cut_off) {
+                (Some(own_requests), _) if !run.takes_nodes_down || own_requests < brokers => {
+                    Some(own_requests == brokers)
+                }
+                (Some(own_requests), Some(cut_off)) => Some(own_requests <= brokers + cut_off),
                 _ => None,
             };
             let plan = run.plan.clone();
@@ -395,7 +397,7 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
                 group,
                 producer,
                 brokers,
-                own,
+                own: own_requests,
                 cut_off,
                 agree,
             });

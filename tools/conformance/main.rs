@@ -253,14 +253,14 @@ fn run_keys<T: Copy>(arguments: &Arguments, plans: &[(String, T)]) -> Vec<(RunKe
     let mut run_keys = Vec::new();
     for kafka in &arguments.kafka {
         for repeat in 1..=arguments.repeat {
-            for (plan, of) in plans {
+            for (plan, keys) in plans {
                 run_keys.push((
                     RunKey {
                         plan: plan.clone(),
                         kafka: kafka.clone(),
                         repeat,
                     },
-                    *of,
+                    *keys,
                 ));
             }
         }

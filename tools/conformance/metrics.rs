@@ -129,7 +129,7 @@ pub(crate) fn run_row(
     (build, commit): (&str, &str),
     attempts: u32,
 ) -> RunRow {
-    let of = |map: &BTreeMap<String, String>, key: &str| {
+    let value_in = |map: &BTreeMap<String, String>, key: &str| {
         map.get(key)
             .cloned()
             .unwrap_or_else(|| "unknown".to_owned())
@@ -144,10 +144,10 @@ pub(crate) fn run_row(
         .collect();
     let machine = format!(
         "{} cores, {}, kernel {}, docker {}",
-        of(&run.machine, "cores"),
-        of(&run.machine, "cpu"),
-        of(&run.versions, "kernel"),
-        of(&run.versions, "docker"),
+        value_in(&run.machine, "cores"),
+        value_in(&run.machine, "cpu"),
+        value_in(&run.versions, "kernel"),
+        value_in(&run.versions, "docker"),
     );
     RunRow {
         plan: run_key.plan.clone(),
@@ -487,9 +487,12 @@ fn add_outages(
     if by_producer.is_empty() {
         return;
     }
-    let mut each = |metric, of: fn(&Pairs<'_>) -> MetricValue| {
-        let values = producers(group)
-            .map(|producer| by_producer.get(&producer).map_or(MetricValue::Unknown, of));
+    let mut each = |metric, field: fn(&Pairs<'_>) -> MetricValue| {
+        let values = producers(group).map(|producer| {
+            by_producer
+                .get(&producer)
+                .map_or(MetricValue::Unknown, field)
+        });
         add(metric, &label(step), values.collect());
     };
     each(Metric::OutageLongest, longest);

@@ -203,8 +203,8 @@ impl Report<'_> {
                 .iter()
                 .filter(|run| Some(run.build.as_str()) == self.store.newest_build())
         };
-        let all = |of: fn(&RunRow) -> &str| {
-            let values: BTreeSet<&str> = newest().map(of).collect();
+        let all = |field: fn(&RunRow) -> &str| {
+            let values: BTreeSet<&str> = newest().map(field).collect();
             values.into_iter().collect::<Vec<_>>().join("; ")
         };
         let dates: BTreeSet<&str> = newest()
@@ -458,11 +458,11 @@ impl Report<'_> {
                     brokers,
                     ..
                 } = counts;
-                let own = format_count(counts.own);
+                let own_requests = format_count(counts.own);
                 let cut_off = format_count(counts.cut_off);
                 format!(
                     "{plan} on {kafka}, run {repeat}, {group}: producer {producer} of {client} \
-                     counts {own}, of which {cut_off} cut off; brokers {brokers}"
+                     counts {own_requests}, of which {cut_off} cut off; brokers {brokers}"
                 )
             })
             .collect();
@@ -538,7 +538,7 @@ fn verdict(comparison: &Comparison) -> &'static str {
 
 /// How many producers had a value: native, then both Java groups.
 fn had_a_value(comparison: &Comparison) -> String {
-    let of = |client: &str| {
+    let counts_of = |client: &str| {
         comparison
             .value_counts
             .get(client)
@@ -559,8 +559,8 @@ fn had_a_value(comparison: &Comparison) -> String {
     };
     format!(
         "{}; {}",
-        text(of(NATIVE)),
-        text(of(REFERENCE).and(of(CONTROL)))
+        text(counts_of(NATIVE)),
+        text(counts_of(REFERENCE).and(counts_of(CONTROL)))
     )
 }
 

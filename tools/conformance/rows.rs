@@ -294,7 +294,7 @@ impl Store {
     pub(crate) fn newest_build(&self) -> Option<&str> {
         self.runs
             .iter()
-            .max_by(|one, other| one.started_at.cmp(&other.started_at))
+            .max_by(|first, other| first.started_at.cmp(&other.started_at))
             .map(|run| run.build.as_str())
     }
 

@@ -111,7 +111,7 @@ pub(crate) fn derive(
     let mut clones = Vec::new();
     let mut left_out = Vec::new();
     for original in &originals {
-        let of = original
+        let original_name = original
             .get("name")
             .and_then(Value::as_str)
             .context("a group has no name")?;
@@ -123,22 +123,25 @@ pub(crate) fn derive(
         // one producer per client.
         let each = count.div_ceil(clients.len());
         for client in clients {
-            let clone = clone_of(original, *client, of, each)?;
+            let clone = clone_of(original, *client, original_name, each)?;
             if let Some(why) = rejection_reason(&plan, &clone, rejection)? {
-                left_out.push(format!("{} cannot run `{of}`: {why}", client.name));
+                left_out.push(format!(
+                    "{} cannot run `{original_name}`: {why}",
+                    client.name
+                ));
                 continue;
             }
             groups.push(VariantGroup {
-                name: group_name(*client, of),
+                name: group_name(*client, original_name),
                 client: client.name,
-                of: of.to_owned(),
+                of: original_name.to_owned(),
                 count: each,
             });
             clones.push(Value::Table(clone));
         }
-        if !groups.iter().any(|group| group.of == of) {
+        if !groups.iter().any(|group| group.of == original_name) {
             bail!(
-                "no client can run the group `{of}`: {}",
+                "no client can run the group `{original_name}`: {}",
                 left_out.join("; ")
             );
         }
@@ -207,13 +210,13 @@ fn tables(plan: &Table, key: &str) -> Vec<Table> {
         .collect()
 }
 
-fn group_name(client: Client, of: &str) -> String {
-    format!("{}-{of}", client.name)
+fn group_name(client: Client, group: &str) -> String {
+    format!("{}-{group}", client.name)
 }
 
-fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow::Result<Table> {
+fn clone_of(original: &Table, client: Client, group: &str, count: usize) -> anyhow::Result<Table> {
     let mut clone = original.clone();
-    clone.insert("name".to_owned(), group_name(client, of).into());
+    clone.insert("name".to_owned(), group_name(client, group).into());
     clone.insert("engine".to_owned(), client.engine.into());
     clone.insert("count".to_owned(), i64::try_from(count)?.into());
     let rate = original
@@ -253,13 +256,13 @@ fn expectations(plan: &Table, groups: &[VariantGroup]) -> Vec<Value> {
             .get("metric")
             .and_then(Value::as_str)
             .is_some_and(|metric| NATIVE_ONLY.contains(&metric));
-        let Some(of) = expectation.get("group").and_then(Value::as_str) else {
+        let Some(name) = expectation.get("group").and_then(Value::as_str) else {
             all.push(Value::Table(expectation));
             continue;
         };
         for group in groups
             .iter()
-            .filter(|group| group.of == of && (!native_only || group.client == NATIVE))
+            .filter(|group| group.of == name && (!native_only || group.client == NATIVE))
         {
             let mut clone = expectation.clone();
             clone.insert("group".to_owned(), group.name.clone().into());

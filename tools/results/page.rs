@@ -91,7 +91,7 @@ pub(crate) fn check_claims(claims: &[Claim]) -> anyhow::Result<()> {
 /// # Errors
 /// They differ between the runs.
 pub(crate) fn about<'r>(runs: impl Iterator<Item = &'r Run>) -> anyhow::Result<String> {
-    let of = |run: &Run| {
+    let versions_of = |run: &Run| {
         let version = |name: &str| {
             run.started
                 .versions
@@ -115,7 +115,7 @@ pub(crate) fn about<'r>(runs: impl Iterator<Item = &'r Run>) -> anyhow::Result<S
             machine("cpu")
         )
     };
-    let all: BTreeSet<String> = runs.map(of).collect();
+    let all: BTreeSet<String> = runs.map(versions_of).collect();
     match all.len() {
         1 => Ok(all.into_iter().collect()),
         _ => bail!("the runs used different versions or machines: {all:?}"),

@@ -89,8 +89,8 @@ fn page(about: &About<'_>, outcomes: &[Row]) -> String {
             .iter()
             .filter(|outcome| outcome.problems.is_empty())
             .count();
-        let codes = counted(of_fault.iter().map(|one| &*one.ended));
-        let verdicts = counted(of_fault.iter().map(|one| &*one.verdict));
+        let codes = counted(of_fault.iter().map(|round| &*round.ended));
+        let verdicts = counted(of_fault.iter().map(|round| &*round.verdict));
         // Writing to a string cannot fail.
         let _ = writeln!(
             text,

@@ -67,7 +67,7 @@ impl StallEvidence {
         match self
             .down
             .iter_mut()
-            .rfind(|(of, during)| *of == instance && during.end == i64::MAX)
+            .rfind(|(down_instance, during)| *down_instance == instance && during.end == i64::MAX)
         {
             Some((_, during)) if is_running => during.end = at_us,
             None if !is_running => self.down.push((instance, at_us..i64::MAX)),
@@ -90,7 +90,7 @@ fn repeated_errors(app: &App, wanted: &[ResponseError], cause: Cause) -> Periods
             .filter(|second| second.counts.errors.contains_key(key))
             .collect();
         let runs = failing
-            .chunk_by(|one, next| next.second <= one.second + 1)
+            .chunk_by(|previous, next| next.second <= previous.second + 1)
             .filter(|run| run.len() >= ERROR_SECONDS);
         periods.extend(runs.map(|run| {
             (
@@ -176,32 +176,32 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
             None => behaviour.common.push((during, reason)),
         }
     }
-    let looping = |one: RequestLoop| {
+    let looping = |request_loop: RequestLoop| {
         Some((
-            one.during,
+            request_loop.during,
             reason(
                 Cause::RequestLoop,
                 Layer::Delivery,
                 None,
-                Why::Loop(api_key(&one.api)?),
+                Why::Loop(api_key(&request_loop.api)?),
             ),
         ))
     };
     let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(&app.seconds)
         .into_iter()
-        .partition(|one| one.has_backoff);
+        .partition(|request_loop| request_loop.has_backoff);
     behaviour
         .common
         .extend(fast.into_iter().filter_map(looping));
     // A request that has been repeated since the warm-up is routine, such as a lag check.
     let routine: BTreeSet<String> = slow
         .iter()
-        .filter(|one| one.during.start < 0)
-        .map(|one| one.api.clone())
+        .filter(|request_loop| request_loop.during.start < 0)
+        .map(|request_loop| request_loop.api.clone())
         .collect_tree();
     behaviour.while_idle.extend(
         slow.into_iter()
-            .filter(|one| !routine.contains(&one.api))
+            .filter(|request_loop| !routine.contains(&request_loop.api))
             .filter_map(looping),
     );
     for Unanswered {
@@ -273,16 +273,16 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         ]);
     }
     for (instance, during) in &waits.down {
-        let has_resumed = |one: &&AppSecond| {
-            one.instance == *instance
-                && one.counts.responses > 0
-                && (one.second + 1) * SECOND_US > during.end
+        let has_resumed = |second: &&AppSecond| {
+            second.instance == *instance
+                && second.counts.responses > 0
+                && (second.second + 1) * SECOND_US > during.end
         };
         let resumed_us = app
             .seconds
             .iter()
             .find(has_resumed)
-            .map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
+            .map_or(i64::MAX, |second| (second.second + 1) * SECOND_US);
         if resumed_us < i64::MAX {
             behaviour.starts.push(during.end..resumed_us);
         }
@@ -293,12 +293,13 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
             .or_default()
             .push((during.start..resumed_us, down));
         // A framework connects long before it has started its tasks.
-        let has_written = |one: &&AppSecond| has_resumed(one) && one.counts.acknowledged > 0;
+        let has_written =
+            |second: &&AppSecond| has_resumed(second) && second.counts.acknowledged > 0;
         let written_us = app
             .seconds
             .iter()
             .find(has_written)
-            .map(|one| (one.second + 1) * SECOND_US);
+            .map(|second| (second.second + 1) * SECOND_US);
         let starting = written_us.map(|until_us| {
             resumed_us..until_us.min(resumed_us.saturating_add(TASK_START_TIME.as_micros() as i64))
         });
@@ -323,18 +324,22 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         .copied()
         .max()
         .filter(|_| have_all_ended);
-    for one in waits.misrouted.iter().filter(|one| one.is_repeated()) {
+    for requests in waits
+        .misrouted
+        .iter()
+        .filter(|requests| requests.is_repeated())
+    {
         let misrouted = reason(
             Cause::StaleClientMetadata,
             Layer::Route,
-            Some(one.node),
+            Some(requests.node),
             Why::Misrouted,
         );
         behaviour
             .writes_by_instance
-            .entry(one.instance)
+            .entry(requests.instance)
             .or_default()
-            .push((one.known_since_us..one.during.end, misrouted));
+            .push((requests.known_since_us..requests.during.end, misrouted));
     }
     let in_transaction = reason(
         Cause::OpenTransaction,
@@ -392,7 +397,7 @@ pub(super) fn hangs(
         let waiting = waits
             .unanswered
             .iter()
-            .filter(|one| duration(&one.during))
+            .filter(|request| duration(&request.during))
             .take(2)
             .map(
                 |Unanswered {
@@ -452,10 +457,14 @@ pub(super) fn hangs(
 
 /// How often it sent the request of its largest loop during a stall.
 fn repeats(app: &App, loops: &[RequestLoop], stall: &Stall, during: &Range<i64>) -> Option<String> {
-    let own = loops.iter().filter(|one| {
-        one.lasts_within(during) && stall.instance.is_none_or(|only| only == one.instance)
+    let concurrent = loops.iter().filter(|request_loop| {
+        request_loop.lasts_within(during)
+            && stall
+                .instance
+                .is_none_or(|only| only == request_loop.instance)
     });
-    let RequestLoop { api, instance, .. } = own.max_by_key(|one| one.requests)?;
+    let RequestLoop { api, instance, .. } =
+        concurrent.max_by_key(|request_loop| request_loop.requests)?;
     let seconds = app.seconds.iter().filter(|second| {
         second.instance == *instance && during.contains(&(second.second * SECOND_US))
     });
@@ -470,11 +479,13 @@ fn repeats(app: &App, loops: &[RequestLoop], stall: &Stall, during: &Range<i64>)
 
 fn responses(at_us: i64, all: &[Response]) -> Vec<String> {
     let list = |are_errors: bool| {
-        let kind = all.iter().filter(|one| one.error.is_some() == are_errors);
+        let kind = all
+            .iter()
+            .filter(|response| response.error.is_some() == are_errors);
         let mut seen = BTreeSet::new();
         let texts = kind
             .rev()
-            .filter(|one| seen.insert((&one.api, &one.error)))
+            .filter(|response| seen.insert((&response.api, &response.error)))
             .take(3)
             .map(
                 |Response {

@@ -19,11 +19,11 @@ const FAILING_SECONDS_MIN: i64 = 10;
 /// commit.
 fn longest_series(seconds: &[AppSecond]) -> Option<Range<i64>> {
     let mut has_succeeded: BTreeMap<i64, bool> = BTreeMap::new();
-    for one in seconds
+    for second in seconds
         .iter()
         .filter(|second| second.counts.commits + second.counts.failed_commits > 0)
     {
-        *has_succeeded.entry(one.second).or_default() |= one.counts.commits > 0;
+        *has_succeeded.entry(second.second).or_default() |= second.counts.commits > 0;
     }
     let seconds = Vec::from_iter(has_succeeded);
     let series = seconds

@@ -29,13 +29,16 @@ pub(crate) struct AppHang {
 impl AppHang {
     /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of
     /// orders/0 and orders/1 were waiting ``.
-    pub(crate) fn describe(&self, of: &App) -> String {
-        let app = &of.name;
+    pub(crate) fn describe(&self, application: &App) -> String {
+        let app = &application.name;
         // A pause is no explanation if it followed a failure, or if the application's input is
         // waiting too.
-        let may_be_pause = !of.hangs_after_failure
+        let may_be_pause = !application.hangs_after_failure
             && self.logged_error.is_none()
-            && !of.stalls().iter().any(|stall| stall.symptom.is_of_reads());
+            && !application
+                .stalls()
+                .iter()
+                .any(|stall| stall.symptom.is_of_reads());
         let what = match self.symptom {
             StallKind::NeverFetched => "had subscribed, but did not fetch new input from",
             StallKind::CommitsStopped => "stopped committing what it fetched at",
@@ -76,11 +79,13 @@ impl AppHang {
             text += &format!("; {unread} unread{uncommitted} on {named}{rest}");
         } else if matches!(self.symptom, StallKind::Silent | StallKind::NotResumed) && may_be_pause
         {
-            let later = of.seconds.iter().filter(|second| {
+            let later = application.seconds.iter().filter(|second| {
                 second.second * 1_000 > self.start_ms
-                    && self.instance.is_none_or(|own| own == second.instance)
+                    && self
+                        .instance
+                        .is_none_or(|stalled| stalled == second.instance)
             });
-            text += &match later.map(|one| one.counts.fetched).sum::<u64>() {
+            text += &match later.map(|second| second.counts.fetched).sum::<u64>() {
                 0 => "; if it may pause, declare `writes = \"irregular\"`".to_owned(),
                 fetched => format!(
                     "; it fetched at least {} in that time",

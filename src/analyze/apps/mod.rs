@@ -272,8 +272,12 @@ impl Apps {
                 }),
             },
             AppEvent::RuleFailed { rule, why } => {
-                for one in app.rules.iter_mut().filter(|one| one.name == rule) {
-                    one.failure.get_or_insert_with(|| why.clone());
+                for app_rule in app
+                    .rules
+                    .iter_mut()
+                    .filter(|app_rule| app_rule.name == rule)
+                {
+                    app_rule.failure.get_or_insert_with(|| why.clone());
                 }
             }
             AppEvent::NotDecoded { api, version } => {
@@ -397,8 +401,8 @@ impl Apps {
             }
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
-                for one in app.rules.iter_mut().filter(|rule| rule.name == what.rule) {
-                    one.fired += 1;
+                for app_rule in app.rules.iter_mut().filter(|rule| rule.name == what.rule) {
+                    app_rule.fired += 1;
                 }
                 app.trace.firings.push(Timed {
                     at_ms: millis(time_us - what.earlier_us),
@@ -507,14 +511,17 @@ impl Apps {
             } => {
                 let all = &mut waits.misrouted;
                 let known_since_us = time_us - known_for_us;
-                let is_same = |one: &&mut Misrouted| {
-                    (one.instance, &one.partition, one.known_since_us)
-                        == (instance, &partition, known_since_us)
+                let is_same = |misrouted: &&mut Misrouted| {
+                    (
+                        misrouted.instance,
+                        &misrouted.partition,
+                        misrouted.known_since_us,
+                    ) == (instance, &partition, known_since_us)
                 };
                 match all.iter_mut().rev().take(1_000).find(is_same) {
-                    Some(one) => {
-                        one.during.end = *time_us;
-                        one.requests += 1;
+                    Some(misrouted) => {
+                        misrouted.during.end = *time_us;
+                        misrouted.requests += 1;
                     }
                     None => {
                         all.push(Misrouted {
@@ -762,7 +769,7 @@ impl Analysis {
             .iter()
             .map(|at| &all.intervals[*at])
             .filter(|interval| interval.first_ok_us.is_none());
-        let own = open.filter(|OutageInterval { pair, .. }| {
+        let open_outages = open.filter(|OutageInterval { pair, .. }| {
             let group = all.groups.name(pair.group);
             let topic = all.topics.name(pair.topic);
             let is_of_client = if stall.symptom.is_of_reads() {
@@ -775,7 +782,7 @@ impl Analysis {
                     partition.topic.as_str() == topic && partition.partition.0 == pair.partition
                 })
         });
-        let from_us = own
+        let from_us = open_outages
             .map(|interval| interval.first_due_us)
             .min()
             .unwrap_or(from_us);
@@ -842,20 +849,20 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
             .iter()
             .filter(move |second| range.contains(&second.second))
     };
-    let own = incident.by_client.get(&app.name);
+    let outage = incident.by_client.get(&app.name);
     AppImpact {
         incident: incident.incident,
-        longest_outage_ms: own.map_or(0, |own| own.longest_outage_ms),
-        cause: own.map_or(Cause::None, |own| own.cause),
-        stalled_pairs: own.map_or(0, |own| own.stalled_pairs),
-        never_recovered: own.map_or(0, |own| own.never_recovered),
+        longest_outage_ms: outage.map_or(0, |outage| outage.longest_outage_ms),
+        cause: outage.map_or(Cause::None, |outage| outage.cause),
+        stalled_pairs: outage.map_or(0, |outage| outage.stalled_pairs),
+        never_recovered: outage.map_or(0, |outage| outage.never_recovered),
         failed: app.is_verifiable().then(|| {
             seconds(start..end)
-                .map(|one| one.counts.reported_failed)
+                .map(|second| second.counts.reported_failed)
                 .sum()
         }),
         is_active: seconds(start - ACTIVE_WITHIN.as_secs().cast_signed()..start)
-            .any(|one| one.counts.served > 0),
-        whole_outages: own.and_then(|own| own.whole_outages),
+            .any(|second| second.counts.served > 0),
+        whole_outages: outage.and_then(|outage| outage.whole_outages),
     }
 }

@@ -359,7 +359,7 @@ impl App {
                 .get(partition)
                 .into_iter()
                 .flatten()
-                .filter(|one| during_ms.contains(&one.at_ms)),
+                .filter(|sample| during_ms.contains(&sample.at_ms)),
         );
         let fetching = samples.windows(2).filter(|pair| {
             pair[1].position > pair[0].position && pair[1].committed == pair[0].committed
@@ -469,7 +469,7 @@ impl App {
                 second.counts.acknowledged + second.counts.fetched + second.counts.sent_without_acks
                     > 0
             })
-            .map(|one| one.second)
+            .map(|second| second.second)
     }
 
     pub(crate) fn restarts(&self) -> usize {
@@ -495,7 +495,9 @@ impl App {
 
     /// Whether its lag stayed high at the end, and above anything in the first half of the run.
     pub(crate) fn is_falling_behind(&self) -> bool {
-        let lag = |one: &Timed<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
+        let lag = |progress: &Timed<Progress>| {
+            Some(progress.what.input?.saturating_sub(progress.what.done))
+        };
         let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
         // Lag rises and falls with each commit.
         let min_lag = later

@@ -36,8 +36,9 @@ impl App {
     /// Its Produce and Fetch requests whose version the broker has removed. The proxy does not
     /// decode them, so no stall shows their records.
     pub(crate) fn obsolete_requests(&self) -> impl Iterator<Item = &UnsupportedRequest> {
-        self.unsupported.iter().filter(|one| {
-            one.version < one.lowest && ["Produce", "Fetch"].contains(&api_name(one.api).as_str())
+        self.unsupported.iter().filter(|request| {
+            request.version < request.lowest
+                && ["Produce", "Fetch"].contains(&api_name(request.api).as_str())
         })
     }
 

@@ -24,7 +24,7 @@ impl Analysis {
             waits
                 .down
                 .iter()
-                .filter(|(of, _)| *of == instance)
+                .filter(|(down_instance, _)| *down_instance == instance)
                 .map(|(_, during)| during.clone())
                 .collect()
         };
@@ -40,18 +40,18 @@ impl Analysis {
         let mut all = Vec::new();
         for (instance, seconds) in instances {
             let name = format!("{client}/{instance}");
-            let mut own = Signals::default();
+            let mut instance_signals = Signals::default();
             for second in &seconds {
-                own.add_instance_second(&name, second);
+                instance_signals.add_instance_second(&name, second);
             }
-            for one in waits
+            for request in waits
                 .unanswered
                 .iter()
-                .filter(|one| one.instance == instance)
+                .filter(|request| request.instance == instance)
             {
-                own.add_unanswered(&name, &one.api, one.node, &one.during);
+                instance_signals.add_unanswered(&name, &request.api, request.node, &request.during);
             }
-            let states = own.wait_states(&name, &stall_ms, Some(&down(instance)));
+            let states = instance_signals.wait_states(&name, &stall_ms, Some(&down(instance)));
             all.extend(states.into_iter().map(|state| WaitState {
                 instance: Some(instance),
                 ..state

@@ -40,10 +40,10 @@ impl Analysis {
                 .capped_versions
                 .iter()
                 .filter(|capped| counts.requests.contains_key(&capped.api));
-            warnings.extend(used.map(|one| {
+            warnings.extend(used.map(|api| {
                 format!(
                     "the proxy offered `{name}` {} up to version {}, not {}",
-                    one.api, one.offered_version, one.broker_version
+                    api.api, api.offered_version, api.broker_version
                 )
             }));
             if !app.is_process() {
@@ -102,7 +102,7 @@ impl Analysis {
                 .and_then(|work| work.group.as_ref()?.protocol);
             if counts.fetched > 0
                 && counts.commits + counts.failed_commits == 0
-                && protocol.is_some_and(|one| one != GroupProtocol::Share)
+                && protocol.is_some_and(|protocol| protocol != GroupProtocol::Share)
             {
                 warnings.push(format!(
                     "`{name}` never committed, so its progress is what it fetched; prefetching \
@@ -131,11 +131,11 @@ impl Analysis {
                 .exits
                 .iter()
                 .filter(|exit| exit.what.exit.is_done() && !self.settings.may_be_job(name));
-            warnings.extend(done.map(|one| {
+            warnings.extend(done.map(|exit| {
                 format!(
                     "`{name}/{}` exited by itself at {:.1} s, with code 0",
-                    one.what.exit.instance,
-                    one.at_ms as f64 / 1e3
+                    exit.what.exit.instance,
+                    exit.at_ms as f64 / 1e3
                 )
             }));
             if app

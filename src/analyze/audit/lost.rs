@@ -148,10 +148,10 @@ impl Elections {
             .map(|lost| (lost.group.as_str(), lost.producer))
             .collect_tree();
         // If one time is unknown, so is the bound.
-        let all = |of: fn(&LostRecords) -> Option<i64>| {
+        let all = |field: fn(&LostRecords) -> Option<i64>| {
             ranges
                 .iter()
-                .map(|lost| of(lost))
+                .map(|lost| field(lost))
                 .collect::<Option<Vec<i64>>>()
         };
         let due_after_us = all(|lost| lost.due_after_us).and_then(|times| times.into_iter().min());

@@ -115,7 +115,7 @@ impl Audit {
                 .values()
                 .filter(|partition| partition.unread.is_none())
         };
-        let sum = |of: fn(&AuditPartition) -> u64| read().map(of).sum();
+        let sum = |field: fn(&AuditPartition) -> u64| read().map(field).sum();
         let unread = |partition: &AuditPartition| {
             let why = partition.unread.clone()?;
             Some(UnreadFinding {

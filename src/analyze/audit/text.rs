@@ -115,12 +115,12 @@ fn lost_count(lost: u64) -> String {
 pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
     let mut remarks = Vec::new();
     let totals = &audit.totals;
-    let mut remark = |count: u64, one: &str, many: &str, text: &str| {
+    let mut remark = |count: u64, singular: &str, many: &str, text: &str| {
         if count > 0 {
             remarks.push(format!(
                 "{} {} {text}",
                 grouped(count),
-                if count == 1 { one } else { many }
+                if count == 1 { singular } else { many }
             ));
         }
     };

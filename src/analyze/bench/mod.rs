@@ -287,10 +287,10 @@ impl BenchRun {
         self.is_late = reasons().any(|(code, _)| is_late(code.class));
         self.backlogs.clone_from(&findings.backlogs);
         if let Some(test) = &findings.load_test {
-            let own = self.load_test.get_or_insert_with(|| test.clone());
-            own.curves = test.curves.clone();
-            own.storage = test.storage;
-            own.lost_brokers = test.lost_brokers.clone();
+            let merged = self.load_test.get_or_insert_with(|| test.clone());
+            merged.curves = test.curves.clone();
+            merged.storage = test.storage;
+            merged.lost_brokers = test.lost_brokers.clone();
             self.catch_up = CatchUp::of(&findings.steps, test);
         }
     }

@@ -124,9 +124,9 @@ impl<'a> Design<'a> {
             .map(|observation| observation.weight.powi(2))
             .sum();
         let mut sum = 0.0;
-        for (i, one) in self.observations.iter().enumerate() {
+        for (i, observation) in self.observations.iter().enumerate() {
             for (j, other) in self.observations.iter().enumerate() {
-                sum += one.weight * other.weight * power(rho, i.abs_diff(j));
+                sum += observation.weight * other.weight * power(rho, i.abs_diff(j));
             }
         }
         if independent > 0.0 {

@@ -161,7 +161,7 @@ fn plans(variants: &[VariantRuns]) -> Vec<String> {
 fn differing_properties(
     variants: &[VariantRuns],
     what: &str,
-    of: impl Fn(&RunMetrics) -> &BTreeMap<String, String>,
+    field: impl Fn(&RunMetrics) -> &BTreeMap<String, String>,
 ) -> Vec<String> {
     // A key with the same value in all variants is not varied.
     let of_kafka: BTreeSet<&(String, String)> = variants
@@ -176,7 +176,7 @@ fn differing_properties(
             .collect_tree::<BTreeSet<_>>()
             .len();
     let names: BTreeSet<&str> = used(variants)
-        .flat_map(|(_, run)| of(run).keys())
+        .flat_map(|(_, run)| field(run).keys())
         .map(String::as_str)
         .collect_tree();
     let mut warnings = Vec::new();
@@ -187,7 +187,7 @@ fn differing_properties(
         let mut values: Vec<(&str, Vec<&str>)> = Vec::new();
         for (variant, run) in used(variants) {
             // A missing value is not a difference: only runs that use an engine report its version.
-            let Some(value) = of(run).get(name).map(String::as_str) else {
+            let Some(value) = field(run).get(name).map(String::as_str) else {
                 continue;
             };
             match values.iter_mut().find(|(known, _)| *known == value) {

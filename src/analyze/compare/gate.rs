@@ -164,7 +164,7 @@ impl Gate {
                     .map(|caveat| format!("{}: {caveat}", now.name)),
             );
             for ((metric, scope), values) in &now.values {
-                let own: Vec<Tolerance> = tolerances
+                let applicable: Vec<Tolerance> = tolerances
                     .iter()
                     .copied()
                     .filter(|tolerance| tolerance.metric.name() == *metric)
@@ -174,10 +174,10 @@ impl Gate {
                     .get(&(*metric, scope.clone()))
                     .map_or(&[][..], Vec::as_slice);
                 let name = format!("{}: {metric} {scope}", now.name);
-                if own.is_empty() {
+                if applicable.is_empty() {
                     gate.judge_known_loss(name.trim_end(), metric, stored, values);
                 } else {
-                    gate.judge(name.trim_end(), stored, values, &own);
+                    gate.judge(name.trim_end(), stored, values, &applicable);
                 }
             }
         }

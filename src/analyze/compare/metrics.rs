@@ -228,7 +228,7 @@ fn of_runs(
         Sample::of(&of_first, metric.unit),
         Sample::of(&of_second, metric.unit),
     ];
-    let [Some(one), Some(other)] = samples else {
+    let [Some(baseline), Some(other)] = samples else {
         return Err(Judgement::NotMeasured);
     };
     if let Some(few) = known_in_few([
@@ -262,20 +262,23 @@ fn of_runs(
         .into_iter()
         .map(|(_, variant, value)| (variant, value))
         .collect();
-    Ok(Welch::of_runs([one, other], &observations))
+    Ok(Welch::of_runs([baseline, other], &observations))
 }
 
 /// Rejects the test if a variant has the metric in fewer than half of its runs. Takes (known,
 /// total) counts and reports the worse one.
 fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
-    let few = variants.into_iter().filter(|(known, of)| 2 * known < *of);
-    let worst = few
-        .min_by(|(known, of), (other_known, other_of)| (known * other_of).cmp(&(other_known * of)));
-    worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
+    let few = variants
+        .into_iter()
+        .filter(|(known, total)| 2 * known < *total);
+    let worst = few.min_by(|(known, total), (other_known, other_of)| {
+        (known * other_of).cmp(&(other_known * total))
+    });
+    worst.map(|(known, total)| Judgement::KnownInFewRuns { known, of: total })
 }
 
 /// Whether the two ranges of values do not overlap.
-fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
+fn are_disjoint(first: &[f64], other: &[f64]) -> bool {
     let ends = |values: &[f64]| {
         values
             .iter()
@@ -283,7 +286,7 @@ fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
                 (min.min(*v), max.max(*v))
             })
     };
-    let (one_min, one_max) = ends(one);
+    let (one_min, one_max) = ends(first);
     let (other_min, other_max) = ends(other);
     one_max < other_min || other_max < one_min
 }

@@ -209,7 +209,7 @@ fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
         .iter()
         .filter(|variant| !variant.runs.is_empty() && !first.runs.is_empty())
         .all(|variant| {
-            let weight = |of: &UsableVariant<'_>| 1.0 / float(of.runs.len());
+            let weight = |variant: &UsableVariant<'_>| 1.0 / float(variant.runs.len());
             let mut positions: Vec<(u32, usize, f64)> = first
                 .runs
                 .iter()

@@ -71,7 +71,7 @@ mod tests {
         let is_close = found
             .iter()
             .zip(expected)
-            .all(|(one, other)| (one - other).abs() < 1e-12);
+            .all(|(actual, other)| (actual - other).abs() < 1e-12);
         assert!(
             found.len() == expected.len() && is_close,
             "{found:?}, not {expected:?}"

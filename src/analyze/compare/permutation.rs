@@ -53,23 +53,23 @@ impl MetricSample {
     /// The weighted |t| if `first` were the first variant's runs. `None` if a variant would have
     /// fewer than two values.
     fn t(&self, first: &[usize]) -> Option<f64> {
-        let one = sums(first.iter().filter_map(|run| self.values[*run].as_ref()));
+        let first_sums = sums(first.iter().filter_map(|run| self.values[*run].as_ref()));
         let other = [
-            self.all[0] - one[0],
-            self.all[1] - one[1],
-            self.all[2] - one[2],
+            self.all[0] - first_sums[0],
+            self.all[1] - first_sums[1],
+            self.all[2] - first_sums[2],
         ];
-        if one[0] < 2.0 || other[0] < 2.0 {
+        if first_sums[0] < 2.0 || other[0] < 2.0 {
             return None;
         }
         let error = |[count, sum, squares]: [f64; 3]| {
             ((squares - sum * sum / count) / (count - 1.0)).max(self.floor) / count
         };
-        let difference = one[1] / one[0] - other[1] / other[0];
+        let difference = first_sums[1] / first_sums[0] - other[1] / other[0];
         Some(if difference == 0.0 {
             0.0
         } else {
-            self.weight * difference.abs() / (error(one) + error(other)).sqrt()
+            self.weight * difference.abs() / (error(first_sums) + error(other)).sqrt()
         })
     }
 }

@@ -166,11 +166,11 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
             }
         }
     }
-    let longest = |of: fn(&RefreshGroup) -> f64| {
+    let longest = |field: fn(&RefreshGroup) -> f64| {
         whole_seconds(
             relevant
                 .iter()
-                .map(|(_, group)| of(group))
+                .map(|(_, group)| field(group))
                 .fold(0.0, f64::max),
         )
     };

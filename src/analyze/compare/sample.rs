@@ -150,10 +150,10 @@ mod tests {
         };
         assert_eq!(interval(&[]), None);
         assert_eq!(interval(&[5.0]), None);
-        let (of, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
+        let (mean, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
         // t = 9.925 with two degrees of freedom, standard error 1 / sqrt(3).
         assert!(
-            of == Statistic::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3,
+            mean == Statistic::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3,
             "{low} {high}"
         );
         // With eight values, the extremes contain the median in 127 of 128 cases. With eleven, the

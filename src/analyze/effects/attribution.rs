@@ -70,15 +70,15 @@ fn closest<'a>(
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
     // The outage of another application does not make the incident longer for this flow.
     let own_recovery_ms = |incident: &Incident| {
-        let own = incident
+        let recoveries_ms = incident
             .by_client
             .iter()
-            .filter(|(name, own)| !own.is_of_app || apps.contains(name))
-            .map(|(_, own)| recovered_ms(own));
+            .filter(|(name, outage)| !outage.is_of_app || apps.contains(name))
+            .map(|(_, outage)| recovered_ms(outage));
         if incident.by_client.is_empty() {
             recovered_ms(incident)
         } else {
-            own.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
+            recoveries_ms.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
         }
     };
     let end_ms = |incident: &Incident| {
@@ -135,10 +135,9 @@ pub(super) fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incid
 /// take until a later incident.
 fn replayed_after(finding: &FlowFinding, app: &App) -> Option<i64> {
     let (last_ms, repeated_ms) = finding.last_ms.zip(finding.repeated_ms)?;
-    let replay = app
-        .resumed
-        .iter()
-        .rfind(|one| one.at_ms <= repeated_ms && one.what.offset < one.what.previous_position)?;
+    let replay = app.resumed.iter().rfind(|resumed| {
+        resumed.at_ms <= repeated_ms && resumed.what.offset < resumed.what.previous_position
+    })?;
     app.exits
         .iter()
         .map(|exit| exit.at_ms)
@@ -163,7 +162,7 @@ pub(super) fn attribute(
     incidents: &[Incident],
     apps: &[App],
 ) -> Vec<AttributedFinding> {
-    let own = || apps.iter().filter(|app| names.contains(&app.name));
+    let flow_apps = || apps.iter().filter(|app| names.contains(&app.name));
     let first_step_ms = incidents
         .iter()
         .find(|incident| !incident.steps.is_empty())
@@ -184,7 +183,7 @@ pub(super) fn attribute(
     let attributed = |records: FlowFinding| {
         if let Some(LossEvent { event, at_ms }) = records.lost_at {
             let is_at_final_stop = event == LossEventKind::Exit
-                && own().any(|app| app.final_stop_ms.is_some_and(|stop_ms| stop_ms <= at_ms));
+                && flow_apps().any(|app| app.final_stop_ms.is_some_and(|stop_ms| stop_ms <= at_ms));
             // A leader that is killed loses what it has acknowledged just before.
             let ahead_ms = if event == LossEventKind::UnreplicatedWrite {
                 REPLICATION_MS
@@ -199,14 +198,14 @@ pub(super) fn attribute(
                 is_at_final_stop,
             };
         }
-        let is_at_final_stop =
-            !has_ordinary_losses && own().any(|app| is_at_final_stop(&records, app, incidents));
+        let is_at_final_stop = !has_ordinary_losses
+            && flow_apps().any(|app| is_at_final_stop(&records, app, incidents));
         let incident = if is_at_final_stop
             || (records.kind == FindingKind::DeadLettered && has_ordinary_dead_letters)
         {
             None
         } else {
-            let repeated_ms = own()
+            let repeated_ms = flow_apps()
                 .find_map(|app| replayed_after(&records, app))
                 .or(records.repeated_ms);
             incident_of(

@@ -96,10 +96,10 @@ fn every_second_of_a_stall_has_a_wait_state() {
         ),
     ];
     assert_eq!(
-        Vec::from_iter(states.iter().map(|one| (
-            one.start_ms,
-            one.duration_ms,
-            one.description.as_str()
+        Vec::from_iter(states.iter().map(|state| (
+            state.start_ms,
+            state.duration_ms,
+            state.description.as_str()
         ))),
         expected
     );
@@ -121,7 +121,7 @@ fn requests_without_a_response_are_counted_with_who_ended_them() {
             Vec::from_iter(
                 states
                     .iter()
-                    .map(|one| (one.duration_ms, one.description.as_str()))
+                    .map(|state| (state.duration_ms, state.description.as_str()))
             ),
             [(10_000, expected.as_str())]
         );
@@ -140,7 +140,7 @@ fn the_backoff_between_two_errors_belongs_to_them() {
         Vec::from_iter(
             states
                 .iter()
-                .map(|one| (one.duration_ms, one.description.as_str()))
+                .map(|state| (state.duration_ms, state.description.as_str()))
         ),
         expected
     );
@@ -441,7 +441,10 @@ fn log_lines_are_bounded_masked_and_grouped_without_their_numbers() {
         .take(Source::Client("app".to_owned()), 0)
         .unwrap()
         .observations;
-    assert_eq!(Vec::from_iter(found.iter().map(|one| one.count)), [1, 1, 2]);
+    assert_eq!(
+        Vec::from_iter(found.iter().map(|observation| observation.count)),
+        [1, 1, 2]
+    );
     assert_eq!(
         (found[0].text.len(), &*found[2].text),
         (1_000, "WARN retry 1 of offset 17")

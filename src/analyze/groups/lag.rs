@@ -48,10 +48,9 @@ pub(super) fn describe(spec: &GroupSpec, timeline: &Timeline, history: &History)
         .collect_tree::<BTreeSet<_>>()
         .len();
     // A rebalance moves positions back, which would count as input.
-    let has_rebalanced = history
-        .rebalances
-        .iter()
-        .any(|(_, one)| one.during.start <= peak_us && earlier_us <= one.during.end);
+    let has_rebalanced = history.rebalances.iter().any(|(_, rebalance)| {
+        rebalance.during.start <= peak_us && earlier_us <= rebalance.during.end
+    });
     if has_rebalanced
         || processed == 0
         || owners == 0

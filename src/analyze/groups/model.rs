@@ -228,8 +228,9 @@ impl History {
         let rebalances = kept(&self.rebalances, keep);
         let pauses = kept(&self.pauses, keep);
         let samples = kept(&self.samples, keep);
-        let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();
-        let max = |of: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(of).max();
+        let sum = |field: fn(&Sample) -> u64| samples.iter().copied().map(field).sum();
+        let max =
+            |field: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(field).max();
         let anomalies = self
             .anomalies
             .as_ref()

@@ -178,7 +178,7 @@ impl<'a> PauseExplainer<'a> {
             .processes
             .values()
             .flat_map(|process| &process.expiries)
-            .find(|one| one.contains(&at_us))
+            .find(|expiry| expiry.contains(&at_us))
         {
             return (Cause::MemberSessionTimeout, CauseOrigin::at(expiry.start));
         }
@@ -205,7 +205,7 @@ impl<'a> PauseExplainer<'a> {
                 && !self
                     .rebalances
                     .iter()
-                    .any(|(one, _)| one.during.contains(&at_us));
+                    .any(|(rebalance, _)| rebalance.during.contains(&at_us));
             return added.filter(|_| is_ignored).map_or_else(
                 || self.unowned(at_us, began),
                 |added| (Cause::StaleClientMetadata, added),
@@ -364,7 +364,7 @@ impl<'a> PauseExplainer<'a> {
             || self
                 .rebalances
                 .iter()
-                .any(|(one, _)| is_near(one.during.start, one.during.end))
+                .any(|(rebalance, _)| is_near(rebalance.during.start, rebalance.during.end))
             || self
                 .timeline
                 .generations
@@ -380,7 +380,9 @@ impl<'a> PauseExplainer<'a> {
     fn rebalance_origin(&self, at_us: i64) -> Option<CauseOrigin> {
         self.rebalances
             .iter()
-            .rfind(|(one, _)| (one.during.start..=one.during.end).contains(&at_us))
+            .rfind(|(rebalance, _)| {
+                (rebalance.during.start..=rebalance.during.end).contains(&at_us)
+            })
             .map(|(_, origin)| *origin)
     }
 }

@@ -333,14 +333,14 @@ fn a_rebalance_has_its_trigger_length_and_moved_partitions() {
     ];
     for (row, (events, expected)) in rows.into_iter().enumerate() {
         let group = analyse(events);
-        let found = group.history.rebalances.iter().map(|(_, one)| {
+        let found = group.history.rebalances.iter().map(|(_, rebalance)| {
             format!(
                 "{} {}: {} ms, revoked {}, moved {}",
-                one.generation,
-                code(one.trigger),
-                length_ms(&one.during),
-                one.revoked,
-                one.moved
+                rebalance.generation,
+                code(rebalance.trigger),
+                length_ms(&rebalance.during),
+                rebalance.revoked,
+                rebalance.moved
             )
         });
         assert_eq!(found.collect::<Vec<_>>().join("; "), expected, "row {row}");

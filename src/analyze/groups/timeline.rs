@@ -166,7 +166,7 @@ impl Timeline {
                     if let Some(ownership) = self
                         .ownerships
                         .get_mut(&partition)
-                        .and_then(|all| all.iter_mut().rfind(|one| one.process == process))
+                        .and_then(|all| all.iter_mut().rfind(|owner| owner.process == process))
                     {
                         ownership.revoked_us.get_or_insert(at_us);
                     }

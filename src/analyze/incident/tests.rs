@@ -48,13 +48,13 @@ fn a_stall_that_begins_after_later_steps_belongs_to_the_fault_that_caused_it() {
         .map(|incident| (&incident.steps[..], incident.stalled_pairs))
         .collect();
     assert_eq!(stalled, [(&[1, 2][..], 3), (&[3][..], 0)]);
-    let own: Vec<_> = analysis
+    let counts: Vec<_> = analysis
         .finish()
         .steps
         .iter()
-        .map(|step| step.outages[0].own_ms.map(|own| own.count))
+        .map(|step| step.outages[0].own_ms.map(|spread| spread.count))
         .collect();
-    assert_eq!(own, [Some(3), None, None]);
+    assert_eq!(counts, [Some(3), None, None]);
 }
 
 #[test]

@@ -229,10 +229,10 @@ mod tests {
             (vec![0, 1, 0], "orders/3".to_owned())
         );
         assert_eq!(index.find_partition(&orders, PartitionIndex(9)), None);
-        let one = index.set(&[BrokerId(3), BrokerId(1)]);
+        let first = index.set(&[BrokerId(3), BrokerId(1)]);
         let other = index.set(&[BrokerId(1), BrokerId(3)]);
         assert_eq!(
-            (one, index.nodes(other)),
+            (first, index.nodes(other)),
             (other, &[BrokerId(1), BrokerId(3)][..])
         );
         assert_eq!(index.nodes(9), []);

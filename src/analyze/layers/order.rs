@@ -213,16 +213,16 @@ mod tests {
         #[test]
         fn no_stage_comes_before_what_it_depends_on(stages in any_stages()) {
             let tightened = tighten(&stages);
-            for (stage, own) in stages.iter().zip(&tightened) {
-                prop_assert_eq!(own.time_us.is_some(), stage.bounds.is_some());
+            for (stage, tight) in stages.iter().zip(&tightened) {
+                prop_assert_eq!(tight.time_us.is_some(), stage.bounds.is_some());
                 prop_assert!(
-                    own.time_us
+                    tight.time_us
                         .zip(stage.bounds)
                         .is_none_or(|(time, bounds)| time <= bounds.time_us)
                 );
                 prop_assert!(
-                    own.not_before_us
-                        .zip(own.time_us)
+                    tight.not_before_us
+                        .zip(tight.time_us)
                         .is_none_or(|(begin, end)| begin <= end)
                 );
                 for before in &stage.after {
@@ -230,13 +230,13 @@ mod tests {
                     prop_assert!(
                         before
                             .time_us
-                            .zip(own.time_us)
+                            .zip(tight.time_us)
                             .is_none_or(|(before, end)| before <= end)
                     );
                     prop_assert!(
                         before
                             .not_before_us
-                            .zip(own.time_us)
+                            .zip(tight.time_us)
                             .is_none_or(|(begin, end)| begin <= end)
                     );
                 }

@@ -171,11 +171,11 @@ impl Throttle {
 /// The second that a per-second event describes.
 pub(super) fn second_of(event: &Event) -> Option<i64> {
     match (event, LoadEvent::of(event)) {
-        (Event::Second(of), _) => Some(of.second),
-        (Event::ConsumerSecond(of), _) => Some(of.second),
-        (Event::Generator(of), _) => Some(of.second),
-        (Event::ClientProcess(of), _) => Some(of.second),
-        (Event::Broker(of), _) => Some(of.second),
+        (Event::Second(event), _) => Some(event.second),
+        (Event::ConsumerSecond(event), _) => Some(event.second),
+        (Event::Generator(event), _) => Some(event.second),
+        (Event::ClientProcess(event), _) => Some(event.second),
+        (Event::Broker(event), _) => Some(event.second),
         (
             _,
             Some(

@@ -356,13 +356,13 @@ impl LoadTestFold {
     fn curves(&self, knows_writes: bool) -> Curves {
         let seconds = Vec::from_iter(&self.seconds);
         let point = |chunk: &[(&i64, &Second)]| {
-            let mean = |of: &dyn Fn(&Second) -> f64| {
-                chunk.iter().map(|(_, second)| of(second)).sum::<f64>() / chunk.len() as f64
+            let mean = |field: &dyn Fn(&Second) -> f64| {
+                chunk.iter().map(|(_, second)| field(second)).sum::<f64>() / chunk.len() as f64
             };
-            let highest = |of: fn(&Second) -> Option<u64>| {
+            let highest = |field: fn(&Second) -> Option<u64>| {
                 chunk
                     .iter()
-                    .filter_map(|(_, second)| of(second))
+                    .filter_map(|(_, second)| field(second))
                     .max()
                     .map(|us| us as f64 / 1e3)
             };

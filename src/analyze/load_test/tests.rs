@@ -8,17 +8,18 @@ use crate::record::sample::Sample;
 
 #[test]
 fn a_queue_grows_only_if_it_does_not_recover() {
-    let of = |left: [u32; 6]| growth(left.into_iter().map(|left| (1_000.0, f64::from(left))));
-    assert_eq!(of([900; 6]), Some(100.0));
-    assert_eq!(of([990; 6]), None, "1 % is within the margin");
-    assert_eq!(of([1_000, 1_000, 0, 2_000, 1_000, 1_000]), None);
+    let growth_of =
+        |left: [u32; 6]| growth(left.into_iter().map(|left| (1_000.0, f64::from(left))));
+    assert_eq!(growth_of([900; 6]), Some(100.0));
+    assert_eq!(growth_of([990; 6]), None, "1 % is within the margin");
+    assert_eq!(growth_of([1_000, 1_000, 0, 2_000, 1_000, 1_000]), None);
     assert_eq!(
-        of([1_000, 1_000, 1_000, 1_000, 1_000, 0]),
+        growth_of([1_000, 1_000, 1_000, 1_000, 1_000, 0]),
         None,
         "a pause at the end is no trend"
     );
     assert_eq!(
-        of([1_500, 900, 900, 900, 900, 1_000]),
+        growth_of([1_500, 900, 900, 900, 900, 1_000]),
         None,
         "the queue of the warm-up has shrunk"
     );

@@ -176,7 +176,7 @@ fn next_at_maximum(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<Rang
     }
     let (earlier, later) = measured.split_at(measured.len() / 2);
     let mut halves = [earlier, later];
-    halves.order_by(|one, other| fold.rate_in(one).total_cmp(&fold.rate_in(other)));
+    halves.order_by(|first, other| fold.rate_in(first).total_cmp(&fold.rate_in(other)));
     let [lower, higher] = halves;
     let are_apart = lower.iter().all(|low| {
         higher

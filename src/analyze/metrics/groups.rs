@@ -101,7 +101,7 @@ impl Scope<'_> {
         );
         values
             .into_iter()
-            .reduce(|all, one| if is_max { all.max(one) } else { all + one })
+            .reduce(|all, value| if is_max { all.max(value) } else { all + value })
             .ok_or(Unknown::NotSeen)
     }
 

@@ -51,8 +51,8 @@ impl Scope<'_> {
             .ok_or(Unknown::NotReported)
     }
 
-    pub(super) fn blocked(&self, of: fn(&GroupFinding) -> Option<u64>) -> Result<f64, Unknown> {
-        let sum: Option<u64> = self.groups().map(of).sum();
+    pub(super) fn blocked(&self, field: fn(&GroupFinding) -> Option<u64>) -> Result<f64, Unknown> {
+        let sum: Option<u64> = self.groups().map(field).sum();
         sum.map(count).ok_or(Unknown::NotReported)
     }
 

@@ -105,14 +105,17 @@ impl Scope<'_> {
     }
 
     /// A count of requesters over the whole run.
-    pub(super) fn of_requesters(&self, of: fn(&RequesterFinding) -> u64) -> Result<f64, Unknown> {
+    pub(super) fn of_requesters(
+        &self,
+        field: fn(&RequesterFinding) -> u64,
+    ) -> Result<f64, Unknown> {
         let findings = self
             .measured
             .findings
             .requesters
             .iter()
             .filter(|finding| self.group.is_none_or(|name| finding.name == name));
-        let counts: Vec<u64> = findings.map(of).collect();
+        let counts: Vec<u64> = findings.map(field).collect();
         if counts.is_empty() {
             Err(Unknown::NotSeen)
         } else {
@@ -123,9 +126,9 @@ impl Scope<'_> {
     pub(super) fn max_over_groups(
         &self,
         client_kind: RequestSource,
-        of: fn(&RequestStats) -> Option<u64>,
+        field: fn(&RequestStats) -> Option<u64>,
     ) -> Result<f64, Unknown> {
-        let values: Option<Vec<u64>> = self.stats(client_kind)?.iter().map(of).collect();
+        let values: Option<Vec<u64>> = self.stats(client_kind)?.iter().map(field).collect();
         values
             .and_then(|values| values.into_iter().max())
             .map(count)
@@ -156,9 +159,9 @@ impl Scope<'_> {
     fn sum(
         &self,
         client_kind: RequestSource,
-        of: impl Fn(&RequestStats) -> Option<u64>,
+        field: impl Fn(&RequestStats) -> Option<u64>,
     ) -> Result<f64, Unknown> {
-        let sum: Option<u64> = self.stats(client_kind)?.iter().map(of).sum();
+        let sum: Option<u64> = self.stats(client_kind)?.iter().map(field).sum();
         sum.map(count).ok_or(Unknown::NotReported)
     }
 

@@ -34,8 +34,8 @@ impl Scope<'_> {
 
     /// The delays until a layer followed, per node and group.
     fn times(&self, finding: &LayerFinding, layer: &str) -> Vec<Times> {
-        let is_match = |of: Layer, group: Option<&str>| {
-            of.name() == layer && (self.group.is_none() || self.group == group)
+        let is_match = |candidate: Layer, group: Option<&str>| {
+            candidate.name() == layer && (self.group.is_none() || self.group == group)
         };
         let spreads = finding
             .spreads
@@ -77,11 +77,11 @@ impl Scope<'_> {
     pub(super) fn growth(
         &self,
         point: Point,
-        of: fn(&GrowthFinding) -> Option<Spread>,
+        field: fn(&GrowthFinding) -> Option<Spread>,
     ) -> Result<f64, Unknown> {
         let times = self
             .growths()?
-            .map(|growth| Times::among(of(growth), growth.producers));
+            .map(|growth| Times::among(field(growth), growth.producers));
         slowest(
             times,
             point,

@@ -56,12 +56,13 @@ impl MetricSource<'_> {
         let scope = Scope::new(self, window, &selection, None);
         let throughput = scope.throughput().ok();
         WindowTraffic {
-            seconds: throughput.map(|of| of.seconds),
-            records: throughput.map(|of| of.records),
+            seconds: throughput.map(|throughput| throughput.seconds),
+            records: throughput.map(|throughput| throughput.records),
             records_per_second: throughput
-                .map(|of| (100.0 * of.records_per_second()).round() / 100.0),
-            bytes_per_second: throughput
-                .and_then(|of| Some((count(of.bytes?) / of.seconds).round() as u64)),
+                .map(|throughput| (100.0 * throughput.records_per_second()).round() / 100.0),
+            bytes_per_second: throughput.and_then(|throughput| {
+                Some((count(throughput.bytes?) / throughput.seconds).round() as u64)
+            }),
             latency: scope
                 .latencies()
                 .ok()

@@ -224,7 +224,7 @@ impl ImpactsByGroup {
             },
         ): (&usize, &GroupImpacts)| {
             let stalled = || affected.iter().filter(|impact| impact.outage_us > 0);
-            let own = affected.iter().filter(|impact| impact.own_us > 0);
+            let caused = affected.iter().filter(|impact| impact.own_us > 0);
             OutageMetrics {
                 group: all.groups.name(*group).to_owned(),
                 pairs: (affected.len() + unaffected) as u64,
@@ -236,7 +236,7 @@ impl ImpactsByGroup {
                         .map(|impact| millis(impact.outage_us))
                         .chain(repeat_n(0, *unaffected)),
                 ),
-                own_ms: Spread::of(own.map(|impact| millis(impact.own_us))),
+                own_ms: Spread::of(caused.map(|impact| millis(impact.own_us))),
                 request_to_ok_ms: Spread::of(
                     affected
                         .iter()

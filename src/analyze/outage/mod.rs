@@ -185,17 +185,19 @@ impl OutageIntervals {
         let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) =
             long.partition(|at| pair(*at).has_partition());
         outages.order_by_key(|at| pair(*at));
-        rejected.retain(|own| {
-            let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
+        rejected.retain(|rejection| {
+            let later =
+                outages[outages.partition_point(|at| pair(*at) < pair(*rejection))..].iter();
             let mut of_topic = later.take_while(|at| {
                 Pair {
-                    partition: pair(*own).partition,
+                    partition: pair(*rejection).partition,
                     ..pair(**at)
-                } == pair(*own)
+                } == pair(*rejection)
             });
             let is_open = |at: usize| self.intervals[at].first_ok_us.is_none();
             !of_topic.any(|at| {
-                during(*at).contains(&during(*own).start) && is_open(*at) >= is_open(*own)
+                during(*at).contains(&during(*rejection).start)
+                    && is_open(*at) >= is_open(*rejection)
             })
         });
         outages.extend(rejected);

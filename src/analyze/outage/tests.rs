@@ -96,11 +96,11 @@ fn a_rolling_step_counts_each_round_once() {
     );
     assert_eq!(statistics(rolling), (0, 0, 9_000, Some(9_000)));
     assert_eq!(rolling.own_ms.unwrap().min, 7_010);
-    let of: Vec<i64> = (2..=5)
+    let longest: Vec<i64> = (2..=5)
         .map(|step| outage(&findings, step).outage_ms.unwrap().max)
         .collect();
     assert_eq!(
-        of,
+        longest,
         [9_000, 9_000, 7_010, 7_010],
         "the outage that began 10 ms before round 2 is not round 1's"
     );

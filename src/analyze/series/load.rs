@@ -105,9 +105,9 @@ impl GroupSeries {
                 Number::rate(count(&load.counts), load.samples.seconds())
             })
         };
-        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Points<u64> {
+        let quantile = |field: fn(&GroupBucket) -> &Sketch, at: usize| -> Points<u64> {
             self.line.values(scale, |load| {
-                of(load).quantiles().map(|quantiles| quantiles[at])
+                field(load).quantiles().map(|quantiles| quantiles[at])
             })
         };
         let [response, service]: [fn(&GroupBucket) -> &Sketch; 2] =

@@ -94,7 +94,7 @@ impl Counts {
         values.order_by_key(|(value, _)| *value);
         let mut bytes = Vec::new();
         let mut previous = 0;
-        for equal in values.chunk_by(|one, next| one.0 == next.0) {
+        for equal in values.chunk_by(|previous, next| previous.0 == next.0) {
             let (value, _) = equal[0];
             for number in [value - previous, equal.iter().map(|(_, count)| count).sum()] {
                 crate::varint::encode(number, |byte| bytes.push(byte));

@@ -63,8 +63,9 @@ impl ClientTraffic {
 
 impl GroupTraffic {
     pub(super) fn aggregate(&self, parts: &[&Sums], ranges_us: Vec<Range<i64>>) -> RequestStats {
-        let sum =
-            |of: fn(&Sums) -> Option<u64>| parts.iter().map(|sums| of(sums)).sum::<Option<u64>>();
+        let sum = |field: fn(&Sums) -> Option<u64>| {
+            parts.iter().map(|sums| field(sums)).sum::<Option<u64>>()
+        };
         let reports_each = parts.iter().all(|sums| self.reports_each(sums));
         let by_reason = by_reason(parts);
         let by_client = self.by_client(parts);

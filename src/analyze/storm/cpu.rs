@@ -76,7 +76,10 @@ impl Cpus {
     }
 
     pub(super) fn findings(&self, part: RunPart) -> Vec<BrokerFinding> {
-        let of_part = self.sums.iter().filter(|((of, _), _)| *of == part);
+        let of_part = self
+            .sums
+            .iter()
+            .filter(|((sum_part, _), _)| *sum_part == part);
         let finding = |((_, node), sum): (&(RunPart, BrokerId), &CpuSum)| BrokerFinding {
             node: node.0,
             seconds: sum.seconds,

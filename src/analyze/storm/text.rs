@@ -141,11 +141,11 @@ fn round_trips(findings: &Findings) -> Option<String> {
     })
 }
 
-fn baseline<'a>(findings: &'a Findings, of: &ClientFinding) -> Option<&'a ClientFinding> {
+fn baseline<'a>(findings: &'a Findings, finding: &ClientFinding) -> Option<&'a ClientFinding> {
     let part = findings.storm.iter().find(|part| part.part == "baseline")?;
-    part.clients
-        .iter()
-        .find(|client| (&client.group, client.is_requesters) == (&of.group, of.is_requesters))
+    part.clients.iter().find(|client| {
+        (&client.group, client.is_requesters) == (&finding.group, finding.is_requesters)
+    })
 }
 
 /// For example, `the kill of broker 2`.

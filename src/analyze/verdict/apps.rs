@@ -82,7 +82,7 @@ pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<Strin
     let Some(last) = progress.last() else {
         return Vec::new();
     };
-    if progress.iter().all(|one| one.what.input.is_none()) {
+    if progress.iter().all(|sample| sample.what.input.is_none()) {
         return vec![format!(
             "the progress of `{name}` is unknown, because chaos could not list the offsets of its \
              topics; allow it to describe them"
@@ -261,8 +261,8 @@ fn unread_after_exit(app: &App) -> Option<u64> {
         .progress
         .iter()
         .rev()
-        .take_while(|one| one.at_ms >= exit.at_ms)
-        .map(|one| one.what.unread);
+        .take_while(|sample| sample.at_ms >= exit.at_ms)
+        .map(|sample| sample.what.unread);
     std::iter::once(app.work.as_ref()?.unread)
         .chain(later)
         .flatten()

@@ -452,9 +452,10 @@ impl Rule {
             (Self::Audit(find), CheckSubject::Audit) => find(run),
             (Self::DoneStep(find), CheckSubject::Step(step)) => find(run, step),
             (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),
-            (Self::Command(kind, verdict), CheckSubject::Command(of)) => {
-                reason_if((of.result.kind, of.verdict) == (kind, verdict), &of.summary)
-            }
+            (Self::Command(kind, verdict), CheckSubject::Command(command)) => reason_if(
+                (command.result.kind, command.verdict) == (kind, verdict),
+                &command.summary,
+            ),
             (Self::Step(outcome, what), CheckSubject::Step(step))
                 if step.outcome == outcome && !run.allows(step) =>
             {
@@ -748,7 +749,7 @@ impl Evidence<'_> {
         let is_throttled =
             |from_us: i64| signals.is_throttled(group, &(from_us..self.analysis.end_us()));
         load_test.chosen_end_us().is_some_and(|end_us| {
-            open.map(|one| one.first_due_us)
+            open.map(|outage| outage.first_due_us)
                 .filter(|us| *us < end_us)
                 .all(is_throttled)
         })

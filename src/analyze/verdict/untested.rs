@@ -81,11 +81,11 @@ pub(super) fn app_without_work(
         return Vec::new();
     };
     let from_second = first_step.requested_us.div_euclid(SECOND_US);
-    let is_work = |one: &AppSecond| {
-        one.second >= from_second
+    let is_work = |second: &AppSecond| {
+        second.second >= from_second
             && APIS_WITH_RECORDS
                 .iter()
-                .any(|api| one.counts.requests.contains_key(*api))
+                .any(|api| second.counts.requests.contains_key(*api))
     };
     let has_exited = app
         .exits

@@ -37,7 +37,7 @@ impl FindingSpan {
         self.times_ms = self
             .times_ms
             .zip(times_ms)
-            .map(|(own, other)| (own.0.min(other.0), own.1.max(other.1)))
+            .map(|(known, other)| (known.0.min(other.0), known.1.max(other.1)))
             .or(times_ms);
     }
 
@@ -159,12 +159,12 @@ impl FlowFindings {
 
 /// The key under which a time is counted.
 fn second_in<T>(seconds: &BTreeMap<i64, T>, at_ms: i32) -> i64 {
-    let own = i64::from(at_ms).div_euclid(1_000);
+    let second = i64::from(at_ms).div_euclid(1_000);
     seconds
-        .range(..=own)
+        .range(..=second)
         .next_back()
         .filter(|_| seconds.len() >= SECONDS_MAX)
-        .map_or(own, |(earlier, _)| *earlier)
+        .map_or(second, |(earlier, _)| *earlier)
 }
 
 fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<FindingSpan> {

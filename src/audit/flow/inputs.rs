@@ -250,7 +250,7 @@ impl Inputs {
     fn key_number(&mut self, id: Id, key: &[u8]) -> u16 {
         let hash = ids::hash(key);
         // A key that contains the ID is unique to one input, so there is no order to check.
-        if id == Id::Named(hash) || RecordId::all_in(key).any(|own| Id::Generated(own) == id) {
+        if id == Id::Named(hash) || RecordId::all_in(key).any(|found| Id::Generated(found) == id) {
             return NO_KEY;
         }
         if let Some(number) = self.keys.get(&hash) {

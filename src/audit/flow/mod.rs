@@ -627,7 +627,7 @@ impl FlowCheck {
         } else {
             "check its query"
         };
-        let of = |count: u64, noun, rest: &str| {
+        let phrase = |count: u64, noun, rest: &str| {
             (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)))
         };
         let when = |holds: bool, text: String| holds.then_some(text);
@@ -643,29 +643,29 @@ impl FlowCheck {
             ""
         };
         let unknown_reasons = [
-            of(
+            phrase(
                 self.tally.without_id,
                 "record",
                 &format!("of {from} had no ID; use a template with {{id}}, or set `id`"),
             ),
-            of(
+            phrase(
                 self.tally.stale,
                 "input",
                 "had an ID that the command printed before the run; empty the sink with `before`",
             ),
-            of(
+            phrase(
                 ambiguous,
                 "ID",
                 "had several inputs and fewer outputs, which can be deduplication or loss; use a \
                  longer file, or a template",
             ),
-            of(
+            phrase(
                 unconfirmed,
                 "input",
                 "had been fetched and had no output; the application had committed no offset, so \
                  that can be lag or loss",
             ),
-            of(
+            phrase(
                 self.tally.unassigned,
                 "input",
                 &format!(

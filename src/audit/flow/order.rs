@@ -38,9 +38,9 @@ impl KeyOrder {
             .iter_mut()
             .find(|other| other.partition == input.partition)
         {
-            Some(own) => {
-                own.slot = own.slot.max(input.slot);
-                own.time_ms = own.time_ms.max(input.time_ms);
+            Some(latest) => {
+                latest.slot = latest.slot.max(input.slot);
+                latest.time_ms = latest.time_ms.max(input.time_ms);
             }
             None => latest.push(input),
         }

@@ -114,17 +114,17 @@ impl Readers {
             .iter()
             .filter(|(app, _)| only.is_none_or(|only| only == *app))
         {
-            let own = Vec::from_iter(
+            let topic_positions = Vec::from_iter(
                 progress
                     .positions
                     .iter()
                     .filter(|(partition, _)| partition.topic == *from),
             );
-            if !own.is_empty() {
+            if !topic_positions.is_empty() {
                 readers.apps.push(app.clone());
                 readers.add_side_topics(from, progress, &is_end);
             }
-            for (partition, position) in own {
+            for (partition, position) in topic_positions {
                 let slowest = readers
                     .positions
                     .entry(partition.clone())

@@ -40,7 +40,7 @@ impl Args for Changes {
 
 impl FromArgMatches for Changes {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let of = |name: &str, change: fn(String) -> Change| {
+        let changes_for = |name: &str, change: fn(String) -> Change| {
             let indices = matches.indices_of(name).into_iter().flatten();
             let texts = matches.get_many::<String>(name).into_iter().flatten();
             indices
@@ -48,8 +48,8 @@ impl FromArgMatches for Changes {
                 .map(move |(index, text)| (index, change(text.clone())))
                 .collect::<Vec<_>>()
         };
-        let mut all = of(VARY, Change::Vary);
-        all.extend(of(ALONG, Change::Along));
+        let mut all = changes_for(VARY, Change::Vary);
+        all.extend(changes_for(ALONG, Change::Along));
         all.order_by_key(|(index, _)| *index);
         Ok(Self(all.into_iter().map(|(_, change)| change).collect()))
     }

@@ -113,10 +113,13 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
         plan.name
     ))];
     if plan.needs_existing_cluster() {
-        let cluster = plan
-            .existing
-            .as_ref()
-            .map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
+        let cluster = plan.existing.as_ref().map(|existing| {
+            format!(
+                " {} with brokers {}",
+                existing.cluster_id,
+                join(&existing.brokers)
+            )
+        });
         lines.push(format!(
             "{}, seed {}, on an existing cluster{}",
             plan.source.path,

@@ -403,7 +403,7 @@ fn listed_by(node: &NodeRow) -> String {
     match (node.listed_by.len(), node.listed_of) {
         (_, 0) => "unknown".to_owned(),
         (0, _) => "none".to_owned(),
-        (all, of) if all == of => format!("all {of}"),
+        (all, total) if all == total => format!("all {total}"),
         _ => format!("only {}", joined(&node.listed_by, ",")),
     }
 }

@@ -102,9 +102,9 @@ pub(super) fn private_model(
             .filter(|mount| mount["type"] == "volume")
             .filter_map(|mount| mount["source"].as_str());
         volumes.extend(named.map(|volume| (volume.to_owned(), json!({ "labels": labels }))));
-        let own = service.entry("labels").or_insert_with(|| json!({}));
+        let service_labels = service.entry("labels").or_insert_with(|| json!({}));
         for (label, value) in labels {
-            own[label] = value.as_str().into();
+            service_labels[label] = value.as_str().into();
         }
         services.insert(name.to_owned(), service.into());
     }
@@ -289,26 +289,26 @@ mod tests {
     #[test]
     fn only_the_named_services_remain_and_none_uses_a_name_of_the_user() {
         let labels = HashMap::from([("run".to_owned(), "r".to_owned())]);
-        let own = json!({ "run": "r" });
+        let run_labels = json!({ "run": "r" });
         let expected = json!({
             "services": {
                 "db": {
                     "image": "postgres",
                     "pull_policy": "never",
-                    "labels": own,
+                    "labels": run_labels,
                     "networks": { "default": { "aliases": ["database", "pg"] } },
                     "volumes": [{ "type": "volume", "source": "data", "target": "/data" }],
                 },
                 "billing": {
                     "image": "shop-billing",
                     "pull_policy": "never",
-                    "labels": own,
+                    "labels": run_labels,
                     "depends_on": { "db": {} },
                     "networks": { "default": { "aliases": ["api"] } },
                 },
             },
-            "networks": { "default": { "labels": own } },
-            "volumes": { "data": { "labels": own } },
+            "networks": { "default": { "labels": run_labels } },
+            "volumes": { "data": { "labels": run_labels } },
         });
         assert_eq!(
             private_model(&model(), &spec("billing", &["db"]), &labels),

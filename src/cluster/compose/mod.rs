@@ -289,10 +289,10 @@ impl Project {
         body.labels
             .get_or_insert_default()
             .extend(guest.labels.clone().unwrap_or_default());
-        let own = guest.host_config.clone().unwrap_or_default();
+        let guest_config = guest.host_config.clone().unwrap_or_default();
         let host_config = HostConfig {
-            auto_remove: own.auto_remove,
-            log_config: own.log_config,
+            auto_remove: guest_config.auto_remove,
+            log_config: guest_config.log_config,
             ..body.host_config.take().unwrap_or_default()
         };
         let ContainerCreateBody {
@@ -360,11 +360,11 @@ fn template(found: ContainerInspectResponse, service: &str) -> Result<ContainerC
         .and_then(|settings| settings.networks)
         .unwrap_or_default()
         .into_iter();
-    let endpoint = |(name, of): (String, EndpointSettings)| {
+    let endpoint = |(name, settings): (String, EndpointSettings)| {
         (
             name,
             EndpointSettings {
-                aliases: of.aliases,
+                aliases: settings.aliases,
                 ..EndpointSettings::default()
             },
         )

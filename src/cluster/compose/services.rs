@@ -27,8 +27,9 @@ const LINE_CHARS_MAX: usize = 300;
 
 /// What a service needs for the TLS and SASL of its proxy.
 pub(crate) trait ServiceAccess: Send + Sync {
-    /// The variables to set. `own` returns one that the service has.
-    fn environment(&self, own: &dyn Fn(&str) -> Option<String>) -> Vec<(&'static str, String)>;
+    /// The variables to set. `variable` returns one that the service has.
+    fn environment(&self, variable: &dyn Fn(&str) -> Option<String>)
+    -> Vec<(&'static str, String)>;
     /// A container needs it at the same path.
     fn shared_directory(&self) -> Option<&Path>;
     /// Replaces the placeholders for the files in that directory.
@@ -144,13 +145,13 @@ pub(super) async fn inspect(
         .await
         .map_err(|error| error.to_string())?
         .containers;
-    let own = all.iter().find(|container| {
+    let service_container = all.iter().find(|container| {
         container
             .labels
             .get(SERVICE_LABEL)
             .is_some_and(|name| name == service)
     });
-    let id = &own
+    let id = &service_container
         .ok_or_else(|| format!("Compose created no container for `{service}`"))?
         .id;
     daemon

@@ -205,14 +205,14 @@ mod tests {
         )
     }
 
-    fn container(own: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
+    fn container(extra_labels: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
         let digest = labels::digest(&spec(), false);
         let shared = [(labels::KEEP, keep), (labels::SPEC, digest.as_str())];
         let mut all = labels::of_run(&RunId::new("r1").unwrap(), owner);
         all.extend(
             shared
                 .iter()
-                .chain(own)
+                .chain(extra_labels)
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
         );
         Container {

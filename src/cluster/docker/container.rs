@@ -168,10 +168,11 @@ fn small_disk(spec: &ClusterConfig, node: &Wiring) -> Option<HashMap<String, Str
 
 fn with(
     mut labels: HashMap<String, String>,
-    own: impl IntoIterator<Item = (&'static str, String)>,
+    extra_labels: impl IntoIterator<Item = (&'static str, String)>,
 ) -> HashMap<String, String> {
     labels.extend(
-        own.into_iter()
+        extra_labels
+            .into_iter()
             .map(|(name, value)| (name.to_owned(), value)),
     );
     labels

@@ -104,7 +104,7 @@ pub(super) async fn check_disk_limits() -> Result<(), ClusterError> {
 
 fn check_cgroups(root: &Path, may_write: bool) -> io::Result<()> {
     let has_io = std::fs::read_to_string(root.join("cgroup.controllers"))
-        .is_ok_and(|all| all.split_whitespace().any(|one| one == "io"));
+        .is_ok_and(|all| all.split_whitespace().any(|controller| controller == "io"));
     if !has_io && !root.join("blkio/blkio.throttle.write_bps_device").exists() {
         return Err(io::Error::other(format!(
             "{} has no io controller",
@@ -190,13 +190,13 @@ fn limit_files(
     disk: &str,
     rate: Option<u64>,
 ) -> Option<Vec<(String, String)>> {
-    let own = |controller: &str| {
+    let cgroup_for = |controller: &str| {
         cgroups
             .lines()
             .filter(|line| line.contains(container))
             .find_map(|line| line.split_once(controller))
     };
-    if let Some((_, path)) = own(":blkio:") {
+    if let Some((_, path)) = cgroup_for(":blkio:") {
         let file = |kind| {
             (
                 format!("/sys/fs/cgroup/blkio{path}/blkio.throttle.{kind}_bps_device"),
@@ -207,7 +207,7 @@ fn limit_files(
     }
     let rate = rate.map_or_else(|| "max".to_owned(), |rate| rate.to_string());
     Some(vec![(
-        format!("/sys/fs/cgroup{}/io.max", own("0::")?.1),
+        format!("/sys/fs/cgroup{}/io.max", cgroup_for("0::")?.1),
         format!("{disk} rbps={rate} wbps={rate}"),
     )])
 }

@@ -20,9 +20,9 @@ impl DockerCluster {
         if let Some(usage) = self.process_usage(&container).await? {
             return Ok(usage);
         }
-        let (own, anchor) = tokio::try_join!(self.stats(&container), self.stats(&anchor))?;
+        let (node_stats, anchor) = tokio::try_join!(self.stats(&container), self.stats(&anchor))?;
         Ok(usage_of(
-            &own.unwrap_or_default(),
+            &node_stats.unwrap_or_default(),
             &anchor.unwrap_or_default(),
         ))
     }
@@ -61,20 +61,20 @@ impl DockerCluster {
     }
 }
 
-fn usage_of(own: &ContainerStatsResponse, anchor: &ContainerStatsResponse) -> NodeUsage {
-    let networks = own
+fn usage_of(node_stats: &ContainerStatsResponse, anchor: &ContainerStatsResponse) -> NodeUsage {
+    let networks = node_stats
         .networks
         .as_ref()
         .or(anchor.networks.as_ref())
         .map(|networks| networks.values());
     NodeUsage {
-        cpu_us_total: own.cpu_stats.as_ref().and_then(cpu_us),
-        memory_bytes: own.memory_stats.as_ref().and_then(memory_bytes),
+        cpu_us_total: node_stats.cpu_stats.as_ref().and_then(cpu_us),
+        memory_bytes: node_stats.memory_stats.as_ref().and_then(memory_bytes),
         rx_bytes_total: networks.clone().and_then(|mut networks| {
-            networks.try_fold(0, |sum: u64, one| Some(sum + one.rx_bytes?))
+            networks.try_fold(0, |sum: u64, network| Some(sum + network.rx_bytes?))
         }),
         tx_bytes_total: networks.and_then(|mut networks| {
-            networks.try_fold(0, |sum: u64, one| Some(sum + one.tx_bytes?))
+            networks.try_fold(0, |sum: u64, network| Some(sum + network.tx_bytes?))
         }),
     }
 }
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn traffic_is_read_from_the_anchor() {
-        let own = read(
+        let node_stats = read(
             r#"{"read":"2026-11-29T10:00:02.5Z","cpu_stats":{"cpu_usage":{"total_usage":7000000}},"memory_stats":{"usage":9}}"#,
         );
         let anchor = read(
@@ -153,8 +153,8 @@ mod tests {
             rx_bytes_total: Some(11),
             tx_bytes_total: Some(22),
         };
-        assert_eq!(usage_of(&own, &anchor), expected);
-        let on_the_hosts_network = usage_of(&own, &ContainerStatsResponse::default());
+        assert_eq!(usage_of(&node_stats, &anchor), expected);
+        let on_the_hosts_network = usage_of(&node_stats, &ContainerStatsResponse::default());
         assert_eq!(
             (
                 on_the_hosts_network.rx_bytes_total,

@@ -215,7 +215,7 @@ impl AclCheck<'_> {
         let lacks =
             |topic: &TopicName, needed: &[Operation]| lacking(allowed.get(topic).copied(), needed);
 
-        let mut own = Vec::from_iter(topics.iter().map(|topic| {
+        let mut acls = Vec::from_iter(topics.iter().map(|topic| {
             (
                 topic,
                 &[Create, Describe, Write, Read, Delete][..],
@@ -223,14 +223,14 @@ impl AclCheck<'_> {
             )
         }));
         if self.needs.changes_brokers() {
-            own.push((
+            acls.push((
                 &lease,
                 &[Create, Describe, Delete],
                 "the lease on changing the brokers",
             ));
         }
         // Create can also be granted on the cluster, which only the controller's response shows.
-        let without_create = own
+        let without_create = acls
             .iter()
             .map(|(topic, ..)| *topic)
             .find(|topic| !lacks(topic, &[Create]).is_empty());
@@ -243,7 +243,7 @@ impl AclCheck<'_> {
             Delete => !self.survey.is_deletion_disabled,
             _ => true,
         };
-        for (topic, needed, purpose) in own {
+        for (topic, needed, purpose) in acls {
             missing.add(
                 lacks(topic, needed).into_iter().filter(is_needed).collect(),
                 &Resource::OwnTopics,

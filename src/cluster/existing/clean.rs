@@ -382,25 +382,32 @@ async fn connect(
     let is_own = |journal: &&mut Journal| {
         journal.has_any(&endpoint.bootstrap) && scope.skips(journal.liveness()).is_none()
     };
-    let mut own = Vec::from_iter(journals.iter_mut().filter(is_own));
+    let mut cluster_journals = Vec::from_iter(journals.iter_mut().filter(is_own));
     // Starting the journal's own nodes cannot harm another cluster.
     if !scope.dry_run {
-        for journal in &mut own {
+        for journal in &mut cluster_journals {
             let endpoint = endpoint.with_brokers(&Vec::from_iter(journal.servers()));
             undo_faults(&endpoint, journal, scope, report)
                 .await
                 .map_err(|error| with_remains(error, [&**journal].into_iter()))?;
         }
     }
-    if !own.is_empty()
+    if !cluster_journals.is_empty()
         && let Ok(connected) = with_all_brokers(
-            &endpoint.with_brokers(&Vec::from_iter(own.iter().flat_map(|one| one.servers()))),
+            &endpoint.with_brokers(&Vec::from_iter(
+                cluster_journals
+                    .iter()
+                    .flat_map(|journal| journal.servers()),
+            )),
         )
         .await
     {
         return connected;
     }
-    Err(with_remains(error, own.iter().map(|journal| &**journal)))
+    Err(with_remains(
+        error,
+        cluster_journals.iter().map(|journal| &**journal),
+    ))
 }
 
 /// The outer error means that no bootstrap server responds, and the inner one that they are not one

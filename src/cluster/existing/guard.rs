@@ -87,9 +87,9 @@ impl SafetyCheck<'_> {
         let health = health(self, candidates, down)
             .await
             .map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
-        let check = |one: &Candidate| {
-            health.check(one, down).map_err(|why| {
-                why.with_context(&format!("a fault on node {} is refused", one.node))
+        let check = |candidate: &Candidate| {
+            health.check(candidate, down).map_err(|why| {
+                why.with_context(&format!("a fault on node {} is refused", candidate.node))
             })
         };
         for candidate in candidates {
@@ -219,8 +219,9 @@ async fn health(
         )
     };
     let can_list = up.iter().any(|broker| {
-        survey.versions.get(&broker.id).is_some_and(|of| {
-            of.range(ApiKey::ListPartitionReassignments as i16)
+        survey.versions.get(&broker.id).is_some_and(|versions| {
+            versions
+                .range(ApiKey::ListPartitionReassignments as i16)
                 .is_some()
         })
     });

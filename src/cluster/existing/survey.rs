@@ -195,9 +195,9 @@ impl ClusterEndpoint {
                 .map(|view| view.cluster_id.unwrap_or_default())
                 .filter(|id| id != cluster_id)?;
             let other = other.escape_debug();
-            let own = cluster_id.escape_debug();
+            let expected_id = cluster_id.escape_debug();
             Some(ClusterError::unusable(format!(
-                "{address} is in the cluster {other}, but {server} is in {own}\n  {hint}"
+                "{address} is in the cluster {other}, but {server} is in {expected_id}\n  {hint}"
             )))
         };
         let checks = Vec::from_iter(advertised.chain(others).map(check));
@@ -481,12 +481,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_or_bootstrap_server_of_another_cluster_is_refused() {
-        let (state, own) = one_broker().await;
+        let (state, broker) = one_broker().await;
         let (other_state, other) = one_broker().await;
         other_state.lock().unwrap().cluster_id = Some("other");
         let survey = async |bootstrap| endpoint(bootstrap).survey().await;
-        survey(vec![own.host_port()]).await.unwrap();
-        let mixed = survey(vec![own.host_port(), other.host_port()])
+        survey(vec![broker.host_port()]).await.unwrap();
+        let mixed = survey(vec![broker.host_port(), other.host_port()])
             .await
             .unwrap_err();
         assert!(
@@ -501,11 +501,11 @@ mod tests {
             .unwrap()
             .brokers
             .insert(1, other.host_port().port);
-        let error = survey(vec![own.host_port()]).await.unwrap_err();
+        let error = survey(vec![broker.host_port()]).await.unwrap_err();
         let expected = format!(
             "{} is in the cluster other, but {} is in fake",
             other.host_port(),
-            own.host_port()
+            broker.host_port()
         );
         assert!(
             error.to_string().starts_with(&expected) && !error.is_request_fault(),

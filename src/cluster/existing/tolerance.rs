@@ -225,7 +225,7 @@ impl Health {
                 || voter
                     .last_fetch_ms
                     .zip(latest_ms)
-                    .is_some_and(|(own, latest)| latest - own <= FETCH_LAG_MAX_MS)
+                    .is_some_and(|(fetch_ms, latest)| latest - fetch_ms <= FETCH_LAG_MAX_MS)
         });
         let all = quorum.voters.len();
         let fetching = fetching.count();

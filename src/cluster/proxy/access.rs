@@ -302,7 +302,7 @@ impl KafkaProxy {
         let port = self
             .probe_ports()?
             .into_iter()
-            .find(|(of, _)| *of == broker);
+            .find(|(probed, _)| *probed == broker);
         let Some(((address, dead), (_, port))) = dead.zip(port) else {
             return Ok(format!("broker {broker} {result}"));
         };

@@ -218,7 +218,7 @@ impl Listener {
             let closed = disconnects.wait_for(|all| {
                 all[earlier..]
                     .iter()
-                    .any(|of| of.as_ref().is_none_or(|of| of.contains(&node)))
+                    .any(|nodes| nodes.as_ref().is_none_or(|nodes| nodes.contains(&node)))
             });
             let Some(names) = self.names() else {
                 return drop(closed.await);

@@ -173,15 +173,15 @@ mod tests {
         const FILES: [&str; 2] = ["resolv.conf", "nsswitch.conf"];
         for replaced in FILES {
             let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-            let [own, etc] = directories.each_ref().map(tempfile::TempDir::path);
+            let [private, etc] = directories.each_ref().map(tempfile::TempDir::path);
             for file in FILES {
-                std::fs::write(own.join(file), "").unwrap();
-                std::fs::hard_link(own.join(file), etc.join(file)).unwrap();
+                std::fs::write(private.join(file), "").unwrap();
+                std::fs::hard_link(private.join(file), etc.join(file)).unwrap();
             }
             let mut command = Command::new("/bin/sh");
             let mut holder = command
                 .args(["-c", WATCH, "sh"])
-                .args([own, etc])
+                .args([private, etc])
                 .stdin(Stdio::piped())
                 .stdout(Stdio::piped())
                 .spawn()

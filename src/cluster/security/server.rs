@@ -48,7 +48,7 @@ pub(super) fn properties(
         );
         set("sasl.mechanism.controller.protocol", "PLAIN");
         set("listener.name.controller.sasl.enabled.mechanisms", "PLAIN");
-        let own = format!(
+        let node_login = format!(
             "username=\"{}\" password=\"{}\"",
             NODE_USER,
             quoted(node_password.expose())
@@ -56,7 +56,7 @@ pub(super) fn properties(
         let nodes = entry(NODE_USER, node_password);
         set(
             "listener.name.controller.plain.sasl.jaas.config",
-            &format!("{PLAIN_MODULE} required {own} {nodes} {known};"),
+            &format!("{PLAIN_MODULE} required {node_login} {nodes} {known};"),
         );
     }
     Secret::new(lines)

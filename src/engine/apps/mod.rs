@@ -180,13 +180,13 @@ impl Apps<'_> {
             let mut access = ProgramAccess::default();
             if let Some(security) = &spec.security {
                 config.security = context.cluster.access().clients;
-                let own = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
+                let variable = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
                 access = ProgramAccess::of_proxy(
                     (spec, security),
                     context.run,
                     false,
                     &self.plan.directory(),
-                    &own,
+                    &variable,
                     &mut config,
                 )
                 .map_err(std::io::Error::other)?;
@@ -321,7 +321,7 @@ impl Apps<'_> {
             );
         }
         if let Some(security) = &spec.security {
-            let own = |name: &str| {
+            let variable = |name: &str| {
                 let planned = spec.program.env.get(name).map(String::as_str);
                 planned.or(env.inherited.get(name)).map(str::to_owned)
             };
@@ -331,7 +331,7 @@ impl Apps<'_> {
                 context.run,
                 self.plan.access_of(&spec.name).changes_password,
                 &env.directory,
-                &own,
+                &variable,
                 &mut config,
             );
             env.access = access.map_err(|reason| failed(spec, reason, false))?;
@@ -393,9 +393,9 @@ impl Workload for Apps<'_> {
                     "`{}`: a client that verifies host names needs a `certificate` for *.{DOMAIN}",
                     spec.name
                 ));
-            } else if certificate
-                .is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST))
-            {
+            } else if certificate.is_some_and(|certificate| {
+                spec.compose.is_some() || !certificate.is_valid_for(Ipv4Addr::LOCALHOST)
+            }) {
                 let address = if spec.compose.is_some() {
                     "the gateway of a new network"
                 } else {

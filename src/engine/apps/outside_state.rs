@@ -67,7 +67,7 @@ impl Sockets {
                 .into_iter()
                 .filter_map(|path| fs::read_to_string(path).ok()),
         );
-        let own = descriptors("self")
+        let inherited = descriptors("self")
             .into_iter()
             .flatten()
             .filter_map(|link| fs::read_link(link).ok());
@@ -77,12 +77,12 @@ impl Sockets {
             _ => None,
         };
         Self {
-            foreign: Self::foreign(&tables, &own.collect_tree()),
+            foreign: Self::foreign(&tables, &inherited.collect_tree()),
             unix_streams: unix.lines().filter_map(stream).collect_tree(),
         }
     }
 
-    fn foreign(tables: &str, own: &BTreeSet<PathBuf>) -> BTreeSet<PathBuf> {
+    fn foreign(tables: &str, inherited: &BTreeSet<PathBuf>) -> BTreeSet<PathBuf> {
         fn socket(line: &str) -> Option<(PathBuf, [&str; 2])> {
             let fields = Vec::from_iter(line.split_whitespace());
             let port = |at: usize| Some(fields.get(at)?.split_once(':')?.1);
@@ -91,7 +91,7 @@ impl Sockets {
         let all = BTreeMap::of(tables.lines().filter_map(socket));
         let own_ports = BTreeSet::of(
             all.iter()
-                .filter(|(name, _)| own.contains(*name))
+                .filter(|(name, _)| inherited.contains(*name))
                 .map(|(_, [local, _])| *local),
         );
         all.into_iter()

@@ -52,7 +52,7 @@ fn used_by(root: i32, processes: &Processes, sockets: Option<&Sockets>) -> Optio
         used.open_files = used
             .open_files
             .zip(open_files(stat.pid))
-            .map(|(sum, own)| sum + own);
+            .map(|(sum, process_files)| sum + process_files);
         used.has_outside_state = used
             .has_outside_state
             .max(sockets.map(|sockets| sockets.has_outside_state(stat.pid)));
@@ -109,7 +109,7 @@ mod tests {
         let used = used_by(pid, &Processes::read(), None).unwrap();
         assert_eq!(
             (used.threads, used.open_files),
-            (2, open_files(pid).map(|own| 2 * own + 3))
+            (2, open_files(pid).map(|files| 2 * files + 3))
         );
         drop(outer.stdin.take());
         outer.wait().unwrap();

@@ -111,9 +111,10 @@ fn count(event: VerifiableEvent, (at, instance): (Moment, u32), wire: &Wire) {
                 .report(at, instance, (topic, value.as_deref()), false);
         }
         VerifiableEvent::RecordsConsumed { partitions } => {
-            let is_plausible = |one: &Consumed| {
-                one.max_offset
-                    .checked_sub(one.min_offset)
+            let is_plausible = |consumed: &Consumed| {
+                consumed
+                    .max_offset
+                    .checked_sub(consumed.min_offset)
                     .is_some_and(|span| span < RANGE_MAX)
             };
             for Consumed {
@@ -140,10 +141,10 @@ mod tests {
 
     #[test]
     fn only_the_events_of_the_verifiable_clients_are_read() {
-        let own = NamespaceSpec::with_prefix("own-");
+        let namespace = NamespaceSpec::with_prefix("own-");
         let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
         assert_eq!(
-            parse(sent, &own),
+            parse(sent, &namespace),
             Some(VerifiableEvent::ProducerSendSuccess {
                 topic: "own-t".into(),
                 value: Some("7".to_owned())
@@ -157,7 +158,7 @@ mod tests {
             max_offset: 5,
         }];
         assert_eq!(
-            parse(read, &own),
+            parse(read, &namespace),
             Some(VerifiableEvent::RecordsConsumed { partitions })
         );
         let failed = r#"{"name": "producer_send_error", "topic": "t", "value": "8"}"#;
@@ -173,7 +174,7 @@ mod tests {
             r#"{"name":"startup_complete"}"#,
             r#"{"level":"info"}"#,
         ] {
-            assert_eq!(parse(line, &own), None, "{line}");
+            assert_eq!(parse(line, &namespace), None, "{line}");
         }
     }
 }

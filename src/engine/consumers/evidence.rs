@@ -263,9 +263,9 @@ mod tests {
         Box::new(handle).finish(Duration::ZERO).await;
         let all = sum_of(std::iter::from_fn(|| source.try_next()), "c");
         let find = |signal: Signal, node| {
-            let found = all
-                .iter()
-                .find(|one| one.signal == signal && one.node == Some(BrokerId(node)));
+            let found = all.iter().find(|observation| {
+                observation.signal == signal && observation.node == Some(BrokerId(node))
+            });
             found.unwrap_or_else(|| panic!("no {signal:?} in {all:?}"))
         };
         let api = Some(ApiKey::Fetch as i16);

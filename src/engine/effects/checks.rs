@@ -119,7 +119,7 @@ fn line(
         "id": generated_id(seed, entry).map(|id| id.to_string()),
         "is_resent": StepMarker::of(entry.headers).is_some(),
         "is_read": position.is_some_and(
-            |of| (of.start..of.committed.unwrap_or(of.fetched)).contains(&offset)
+            |position| (position.start..position.committed.unwrap_or(position.fetched)).contains(&offset)
         ),
     });
     for (name, bytes) in [("key", entry.record.key), ("value", entry.record.value)] {

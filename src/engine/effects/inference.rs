@@ -171,8 +171,9 @@ impl Flows {
         origin_ms: i64,
     ) {
         for from in self.unchecked_inputs(app, readings) {
-            let own = Readers::of(&from, Some(app), readings, |topic| self.fed.contains(topic));
-            for to in own.other_outputs {
+            let app_readers =
+                Readers::of(&from, Some(app), readings, |topic| self.fed.contains(topic));
+            for to in app_readers.other_outputs {
                 if names_dead_letters(self.short_name(&to)) || self.existing.contains(&to) {
                     continue;
                 }

@@ -149,12 +149,12 @@ impl<M: ClientFactory> Group<M> {
     }
 
     pub(crate) fn snapshots(&self) -> Vec<ClientSnapshot> {
-        let of = |(index, created): (usize, CreatedClient<M::Client>)| ClientSnapshot {
+        let snapshot = |(index, created): (usize, CreatedClient<M::Client>)| ClientSnapshot {
             index,
             metrics: self.metrics(created.client.view()),
             recorder: created.recorder,
         };
-        self.created().into_iter().map(of).collect()
+        self.created().into_iter().map(snapshot).collect()
     }
 
     fn metrics(&self, view: ClientStatus) -> ClientMetrics {

@@ -41,7 +41,7 @@ impl JavaConsumer {
         } else {
             String::new()
         };
-        let own = [
+        let consumer_settings = [
             ("consumer", spec.name.clone()),
             ("count", spec.count.to_string()),
             ("fan-out", spec.fan_out.to_string()),
@@ -49,7 +49,7 @@ impl JavaConsumer {
             ("from-end", (from != End::Start).to_string()),
             ("dated", plan.has_writers().to_string()),
         ];
-        let lines = own
+        let lines = consumer_settings
             .map(|(name, value)| property_line(name, &value))
             .concat();
         let settings = settings::with_client(

@@ -146,7 +146,7 @@ impl JavaDriver {
             let response = reader.next(&mut end).await?;
             let responded_at = clock.now();
             match response.clock {
-                Some((of, nanos)) if of == number => rounds.push(RoundTrip {
+                Some((round, nanos)) if round == number => rounds.push(RoundTrip {
                     requested_at,
                     responded_at,
                     nanos,

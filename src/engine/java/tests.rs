@@ -71,14 +71,14 @@ fn seconds(events: &[TimedEvent]) -> Vec<GroupSecond> {
 }
 
 fn totals(events: &[Event]) -> Vec<Totals> {
-    let of = |event: &Event| {
+    let totals_in = |event: &Event| {
         if let Event::ProducerTotals { totals, .. } = event {
             Some(*totals)
         } else {
             None
         }
     };
-    events.iter().filter_map(of).collect()
+    events.iter().filter_map(totals_in).collect()
 }
 
 #[test]

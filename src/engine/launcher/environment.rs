@@ -193,9 +193,10 @@ impl LaunchEnv {
 
     /// Knows every secret that the program is given, including the variables that it inherits.
     pub(in crate::engine) fn masker(&self, program: &Program) -> Masker {
-        let own = own_variables();
+        let environment = own_variables();
         let inherited = masking::secrets_of(
-            own.variables
+            environment
+                .variables
                 .iter()
                 .map(|(name, value)| (name.as_str(), value.as_str())),
         );

@@ -61,14 +61,14 @@ impl ProgramAccess {
         this
     }
 
-    /// Makes the proxy offer the application's own protocol. `own` returns a variable that the
+    /// Makes the proxy offer the application's own protocol. `variable` returns a variable that the
     /// application would have without chaos.
     pub(in crate::engine) fn of_proxy(
         (spec, security): (&AppSpec, &AppSecurity),
         run: &RunId,
         has_password_file: bool,
         directory: &Path,
-        own: &dyn Fn(&str) -> Option<String>,
+        variable: &dyn Fn(&str) -> Option<String>,
         proxy: &mut ProxyConfig,
     ) -> Result<Self, String> {
         let mut this = Self::default();
@@ -76,9 +76,9 @@ impl ProgramAccess {
         if security.has_sasl {
             let generated = || Secret::generated().map_err(|error| error.to_string());
             let password =
-                own(PASSWORD).map_or_else(generated, |password| Ok(Secret::new(password)))?;
+                variable(PASSWORD).map_or_else(generated, |password| Ok(Secret::new(password)))?;
             let [mechanism, user] = [(MECHANISM, "PLAIN"), (USER, "chaos")]
-                .map(|(name, default)| own(name).unwrap_or(default.to_owned()));
+                .map(|(name, default)| variable(name).unwrap_or(default.to_owned()));
             this.set([
                 (MECHANISM, mechanism.as_str()),
                 (USER, &user),
@@ -112,7 +112,7 @@ impl ProgramAccess {
             if needs_certificate {
                 issuer.new_authority()?;
                 proxy.tls = Some(issuer.new_certificate()?);
-                this.trust(own);
+                this.trust(variable);
             }
             if has_password_file {
                 issuer.write_password()?;
@@ -144,7 +144,7 @@ impl ProgramAccess {
 
     /// Names the CA in the variables of chaos, and in those from which Java, Go, OpenSSL and Node
     /// take their defaults.
-    fn trust(&mut self, own: &dyn Fn(&str) -> Option<String>) {
+    fn trust(&mut self, variable: &dyn Fn(&str) -> Option<String>) {
         let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|file| self.path_of(file));
         let java = [
             ("", truststore.as_str()),
@@ -155,7 +155,7 @@ impl ProgramAccess {
             java.map(|(suffix, value)| format!("-Djavax.net.ssl.trustStore{suffix}={value}"));
         self.set([(
             JAVA_OPTIONS,
-            &Vec::from_iter(own(JAVA_OPTIONS).into_iter().chain(java)).join(" "),
+            &Vec::from_iter(variable(JAVA_OPTIONS).into_iter().chain(java)).join(" "),
         )]);
         self.set([
             ("KAFKA_SSL_CA_LOCATION", &ca),
@@ -210,10 +210,13 @@ impl ProgramAccess {
 
 impl ServiceAccess for ProgramAccess {
     /// A service keeps its own protocol and credentials.
-    fn environment(&self, own: &dyn Fn(&str) -> Option<String>) -> Vec<(&'static str, String)> {
-        let merged = |(name, value): (&'static str, String)| match (name, own(name)) {
-            (PROTOCOL | MECHANISM | USER | PASSWORD, Some(own)) => (name, own),
-            (JAVA_OPTIONS, Some(own)) => (name, format!("{own} {value}")),
+    fn environment(
+        &self,
+        variable: &dyn Fn(&str) -> Option<String>,
+    ) -> Vec<(&'static str, String)> {
+        let merged = |(name, value): (&'static str, String)| match (name, variable(name)) {
+            (PROTOCOL | MECHANISM | USER | PASSWORD, Some(given)) => (name, given),
+            (JAVA_OPTIONS, Some(given)) => (name, format!("{given} {value}")),
             _ => (name, value),
         };
         self.variables().map(merged).collect()
@@ -269,14 +272,14 @@ mod tests {
             has_sasl: true,
             ..AppSecurity::default()
         };
-        let own = |name: &str| {
+        let variable = |name: &str| {
             [
                 (MECHANISM, "SCRAM-SHA-512"),
                 (PASSWORD, "pencil"),
                 (JAVA_OPTIONS, "-Xmx1g"),
             ]
             .into_iter()
-            .find(|(own, _)| *own == name)
+            .find(|(known, _)| *known == name)
             .map(|(_, value)| value.to_owned())
         };
         let mut proxy = ProxyConfig::default();
@@ -285,7 +288,7 @@ mod tests {
             &RunId::new("run").unwrap(),
             true,
             Path::new(""),
-            &own,
+            &variable,
             &mut proxy,
         )
         .unwrap();

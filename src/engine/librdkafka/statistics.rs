@@ -162,10 +162,10 @@ mod tests {
     #[test]
     fn there_is_no_metadata_age_before_the_first_response() {
         let text = |ages: [u64; 2]| {
-            let [one, other] =
+            let [first, other] =
                 ages.map(|age| format!(r#"{{ "metadata_age": {age}, "partitions": {{}} }}"#));
             format!(
-                r#"{{ "msg_size": 0, "msg_size_max": 1, "brokers": {{}}, "topics": {{ "one": {one}, "other": {other} }} }}"#
+                r#"{{ "msg_size": 0, "msg_size_max": 1, "brokers": {{}}, "topics": {{ "one": {first}, "other": {other} }} }}"#
             )
         };
         let age_of = |ages| read(text(ages).as_bytes()).unwrap().metadata_age_ms;

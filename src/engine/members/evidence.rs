@@ -102,7 +102,7 @@ mod tests {
                          }| {
             observations
                 .into_iter()
-                .map(move |one: Observation| (second, one.signal))
+                .map(move |observation: Observation| (second, observation.signal))
         };
         evidence
             .take("g", second)

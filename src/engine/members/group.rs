@@ -64,14 +64,14 @@ impl Group {
         } = self.spec.clone();
         // The proxy finds a connection's group in its client ID.
         let client = format!("{name}-{member}");
-        let with_connection = |own: Vec<(&str, String)>| {
+        let with_connection = |properties: Vec<(&str, String)>| {
             let shared = self
                 .connection
                 .iter()
                 .map(|(key, value)| (*key, value.expose().to_owned()))
                 .chain([("client.id", client.clone())]);
             shared
-                .chain(own)
+                .chain(properties)
                 .map(|(key, value)| (key.to_owned(), value))
                 .collect_tree::<BTreeMap<_, _>>()
         };

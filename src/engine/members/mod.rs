@@ -257,8 +257,8 @@ impl Groups<'_> {
         };
         let mut bootstrap = load_bootstrap(cluster.nodes());
         let mut access = cluster.access();
-        if let Some(own) = &spec.bootstrap {
-            bootstrap = super::bootstrap::resolve(own, cluster.nodes())
+        if let Some(group_bootstrap) = &spec.bootstrap {
+            bootstrap = super::bootstrap::resolve(group_bootstrap, cluster.nodes())
                 .map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
         }
         if self.plan.observed.contains(&spec.name) {

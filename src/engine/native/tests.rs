@@ -101,7 +101,7 @@ async fn a_healthy_producer_reports_only_responses() {
         recorded
             .observations
             .iter()
-            .all(|one| matches!(one.signal, Signal::Responses { .. })),
+            .all(|observation| matches!(observation.signal, Signal::Responses { .. })),
         "{:?}",
         recorded.observations
     );

@@ -325,10 +325,13 @@ impl SecondReporter {
 /// A value from every client; `None` if there are no clients or one lacks it.
 fn from_all<T>(
     clients: &[ClientSnapshot],
-    of: impl Fn(&ClientMetrics) -> Option<T>,
+    field: impl Fn(&ClientMetrics) -> Option<T>,
 ) -> Option<Vec<T>> {
     if clients.is_empty() {
         return None;
     }
-    clients.iter().map(|client| of(&client.metrics)).collect()
+    clients
+        .iter()
+        .map(|client| field(&client.metrics))
+        .collect()
 }

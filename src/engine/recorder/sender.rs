@@ -80,25 +80,26 @@ impl SenderState {
         records: &[RecordTag],
         events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
-        let mut own = Vec::new();
+        let mut ended = Vec::new();
         if self
             .known_pair(topic, NO_PARTITION)
             .is_some_and(|pair| pair.unserved().is_some())
         {
             let last_ok = self
                 .pairs()
-                .filter(|(own, ..)| *own == topic)
+                .filter(|(pair_topic, ..)| *pair_topic == topic)
                 .filter_map(|(.., pair)| pair.last_ok())
                 .max();
-            self.pair(topic, NO_PARTITION).served(at, last_ok, &mut own);
-            events.extend(own.drain(..).map(|event| (NO_PARTITION, event)));
+            self.pair(topic, NO_PARTITION)
+                .served(at, last_ok, &mut ended);
+            events.extend(ended.drain(..).map(|event| (NO_PARTITION, event)));
         }
         self.pair(topic, partition).ok(
             at,
             records.iter().map(|record| mark::due(record.mark)),
-            &mut own,
+            &mut ended,
         );
-        events.extend(own.into_iter().map(|event| (partition, event)));
+        events.extend(ended.into_iter().map(|event| (partition, event)));
     }
 
     pub(crate) fn bad(
@@ -108,12 +109,12 @@ impl SenderState {
         records: &[RecordTag],
         events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
-        let mut own = Vec::new();
+        let mut ended = Vec::new();
         self.pair(topic, partition).bad(
             records.iter().map(|record| mark::due(record.mark)),
-            &mut own,
+            &mut ended,
         );
-        events.extend(own.into_iter().map(|event| (partition, event)));
+        events.extend(ended.into_iter().map(|event| (partition, event)));
     }
 
     pub(crate) fn complete(&mut self, records: &[RecordTag]) {

@@ -182,7 +182,7 @@ fn the_second_fault_of_a_producer_aims_at_the_retry_of_the_same_records() {
     let lost = singles
         .iter()
         .flat_map(|(_, fault)| fault.requests())
-        .find(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_some());
+        .find(|request| request.action == RuleAction::LoseRequest && request.delay_ms.is_some());
     let pairs = profile
         .pairs(lost.unwrap(), &points(Recovery, &["Produce"])[0])
         .unwrap();

@@ -34,13 +34,13 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let is_quiet = !instance
         .within(quiet_from_us, end)
         .iter()
-        .any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
+        .any(|second| has_errors(second) || second.counts.bootstrap_connections > 0)
         && instance
             .stalls()
             .all(|stall| stall.segment.until_us < quiet_from_us);
     let is_steady = last
         .iter()
-        .filter(|one| one.counts.metadata_requests > 0)
+        .filter(|second| second.counts.metadata_requests > 0)
         .count()
         >= ACTIVE_SECONDS;
     let is_raised = requests(last) * baseline.len() as u64

@@ -13,25 +13,30 @@ const EVICTIONS_MIN: usize = 3;
 const SAME_EVICTION_SECONDS: i64 = 2;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let is_evicted = |one: &AppSecond| {
+    let is_evicted = |second: &AppSecond| {
         let is_rejected = |error: &ApiError| error.is_any(&[UnknownMemberId, FencedMemberEpoch]);
-        one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
+        second.counts.requests.contains_key("LeaveGroup")
+            || second.counts.errors.keys().any(is_rejected)
     };
-    let is_explained = |one: &&AppSecond| {
+    let is_explained = |second: &&AppSecond| {
         let changes_us = &instance.evidence.processes.changes_us;
         let has_fault = instance
             .evidence
             .steps_us
             .iter()
             .chain(changes_us)
-            .any(|at_us| at_us.div_euclid(SECOND_US) == one.second);
+            .any(|at_us| at_us.div_euclid(SECOND_US) == second.second);
         has_fault
-            || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+            || second.counts.commits
+                + second.counts.lost_connections
+                + second.counts.injected_faults
+                > 0
     };
     instance.seconds.split(is_explained).find_map(|period| {
         // Until it joins again, every rejected request repeats one eviction.
-        let joins = |one: &&AppSecond| {
-            one.counts
+        let joins = |second: &&AppSecond| {
+            second
+                .counts
                 .requests
                 .keys()
                 .any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"))

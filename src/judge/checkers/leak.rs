@@ -33,28 +33,28 @@ fn resources() -> [Resource; 4] {
     [
         Resource {
             name: "open files",
-            of: |one| one.used.open_files,
+            of: |sample| sample.used.open_files,
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: false,
             show: grouped,
         },
         Resource {
             name: "connections",
-            of: |one| one.connections,
+            of: |sample| sample.connections,
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: false,
             show: grouped,
         },
         Resource {
             name: "threads",
-            of: |one| Some(one.used.threads),
+            of: |sample| Some(sample.used.threads),
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: true,
             show: grouped,
         },
         Resource {
             name: "of memory",
-            of: |one| Some(one.used.rss_bytes),
+            of: |sample| Some(sample.used.rss_bytes),
             growth_min: LEAK_BYTES_MIN,
             may_be_pooled: true,
             show: bytes,

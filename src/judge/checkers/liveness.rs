@@ -46,7 +46,7 @@ impl Tracker {
         let rhythms = [&self.reads.profile.commits, &self.reads.profile.fetches];
         let longest_wait = rhythms
             .into_iter()
-            .chain(self.running().map(|one| &one.pace.rhythm))
+            .chain(self.running().map(|instance| &instance.pace.rhythm))
             .map(Rhythm::longest)
             .max()
             .unwrap_or_default();
@@ -166,9 +166,9 @@ impl Tracker {
         }
         let hung: BTreeMap<_, _> = hung
             .iter()
-            .filter_map(|one| {
-                if let Work::Read(name) = &one.work {
-                    Some((name, one))
+            .filter_map(|pending| {
+                if let Work::Read(name) = &pending.work {
+                    Some((name, pending))
                 } else {
                     None
                 }
@@ -225,7 +225,7 @@ impl Tracker {
 
     /// Ends the stalls of one instance's writes, with one event if any of them hangs.
     fn report_writes(&mut self, now: Moment, index: u32, hung: &[Pending]) {
-        let own = || {
+        let hung_writes = || {
             hung.iter()
                 .filter(|pending| pending.work == Work::Write(index))
         };
@@ -234,16 +234,16 @@ impl Tracker {
         if !instance.is_up() {
             return instance.stays_down(now, has_process, &mut self.outbox);
         }
-        let until = if own().next().is_some() {
+        let until = if hung_writes().next().is_some() {
             None
         } else {
             Some(now)
         };
         let mut partitions = instance.end_stalls(now, |_, _| Some(until), &mut self.outbox);
-        let Some((since, symptom)) = own()
+        let Some((since, symptom)) = hung_writes()
             .map(|pending| pending.since)
             .min()
-            .zip(own().map(|pending| pending.symptom).min())
+            .zip(hung_writes().map(|pending| pending.symptom).min())
         else {
             return;
         };

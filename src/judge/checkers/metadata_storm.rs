@@ -7,7 +7,9 @@ use crate::digits::grouped;
 const REQUESTS_PER_SECOND: u64 = 50;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let peak = instance.flood(REQUESTS_PER_SECOND, |one| one.counts.metadata_requests)?;
+    let peak = instance.flood(REQUESTS_PER_SECOND, |second| {
+        second.counts.metadata_requests
+    })?;
     let text = format!(
         "{} sent {} Metadata requests in one second, at {} s.",
         instance.name,

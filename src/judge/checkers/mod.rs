@@ -119,7 +119,7 @@ pub(crate) struct BugEvidence<'a> {
 /// The first finding of each kind.
 pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
-    let first = evidence.seconds.first().map(|one| one.second);
+    let first = evidence.seconds.first().map(|second| second.second);
     let by_instance = by_instance(
         evidence
             .seconds
@@ -239,7 +239,7 @@ impl<'a> Instance<'a> {
         holds: impl Fn(&AppSecond) -> bool,
     ) -> &'a [&'a AppSecond] {
         self.within(stall.start, stall.end)
-            .split(|one| !holds(one))
+            .split(|second| !holds(second))
             .max_by_key(|run| run.len())
             .unwrap_or_default()
     }
@@ -252,6 +252,9 @@ impl<'a> Instance<'a> {
             .seconds
             .split(|second| count(second) < limit)
             .filter(|run| run.len() > 1);
-        lasting.flatten().copied().max_by_key(|one| count(one))
+        lasting
+            .flatten()
+            .copied()
+            .max_by_key(|second| count(second))
     }
 }

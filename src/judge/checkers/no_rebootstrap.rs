@@ -40,8 +40,8 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
             .is_some()
     });
     stalls.iter().find_map(|stall| {
-        let cut_off = instance.longest(stall, |one| {
-            one.established + one.counts.responses + one.counts.bootstrap_connections == 0
+        let cut_off = instance.longest(stall, |second| {
+            second.established + second.counts.responses + second.counts.bootstrap_connections == 0
         });
         if cut_off.len() < DISCONNECTED_FOR.as_secs() as usize {
             return None;
@@ -55,7 +55,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         let later = instance.within(second * SECOND_US, i64::MAX);
         if later
             .iter()
-            .any(|one| one.counts.connections > 0 || (one.is_refusing && !have_moved))
+            .any(|second| second.counts.connections > 0 || (second.is_refusing && !have_moved))
         {
             return None;
         }

@@ -7,7 +7,7 @@ use crate::digits::grouped;
 const FAILURES_PER_SECOND: u64 = 50;
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let peak = instance.flood(FAILURES_PER_SECOND, |one| one.failed_connections_max)?;
+    let peak = instance.flood(FAILURES_PER_SECOND, |second| second.failed_connections_max)?;
     let text = format!(
         "{} made {} failed connections to one broker in one second, at {} s.",
         instance.name,

@@ -19,8 +19,8 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         .filter(|stall| stall.segment.reason.why == Why::NotRefreshed)
         .find_map(|stall| {
             let silent = instance
-                .longest(&(stall.segment.from_us..stall.segment.until_us), |one| {
-                    one.counts.metadata_requests == 0 && one.established > 0
+                .longest(&(stall.segment.from_us..stall.segment.until_us), |second| {
+                    second.counts.metadata_requests == 0 && second.established > 0
                 });
             if silent.len() < SILENT_FOR.as_secs() as usize {
                 return None;
@@ -34,19 +34,19 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
             );
             let refreshed = before
                 .iter()
-                .rposition(|one| one.counts.metadata_requests > 0)
+                .rposition(|second| second.counts.metadata_requests > 0)
                 .unwrap_or(0);
             let failed = before[refreshed..]
                 .iter()
-                .find(|one| has_errors(one))?
+                .find(|second| has_errors(second))?
                 .second;
-            let has_retried = silent.iter().any(|one| {
-                one.second >= failed + SILENT_FOR.as_secs().cast_signed() && has_errors(one)
+            let has_retried = silent.iter().any(|second| {
+                second.second >= failed + SILENT_FOR.as_secs().cast_signed() && has_errors(second)
             });
             let later = instance.within(second * SECOND_US, i64::MAX);
             let has_given_up = later
                 .iter()
-                .all(|one| one.counts.metadata_requests == 0 && !one.is_refusing);
+                .all(|second| second.counts.metadata_requests == 0 && !second.is_refusing);
             if !has_retried && !has_given_up {
                 return None;
             }

@@ -104,7 +104,7 @@ impl Resends {
             at,
             instance,
             error,
-        } = *self.pending.values().min_by_key(|one| one.at)?;
+        } = *self.pending.values().min_by_key(|batch| batch.at)?;
         Some((
             at,
             AppEvent::NotResent {

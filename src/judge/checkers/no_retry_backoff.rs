@@ -68,10 +68,11 @@ impl Retries {
         error: Option<i16>,
     ) {
         let failures = match (&call.body, &reply.content) {
-            (Body::Produce(_), Content::Partitions(all)) => Vec::from_iter(
-                all.iter()
-                    .filter_map(|one| one.to_resend().first().copied().zip(one.error)),
-            ),
+            (Body::Produce(_), Content::Partitions(all)) => {
+                Vec::from_iter(all.iter().filter_map(|partition| {
+                    partition.to_resend().first().copied().zip(partition.error)
+                }))
+            }
             _ => Vec::from_iter(
                 error
                     .filter(|code| COORDINATOR_ERRORS.contains(code))
@@ -131,8 +132,8 @@ impl Retries {
                 && !series.is_in_flight
                 && !was_interrupted
         };
-        let own = self.0.extract_if(|(of, ..), _| *of == instance);
-        let ((_, api, _), first) = own
+        let instance_series = self.0.extract_if(|(sender, ..), _| *sender == instance);
+        let ((_, api, _), first) = instance_series
             .filter(|(_, series)| is_given_up(series))
             .min_by_key(|(_, series)| series.began)?;
         let Series {

@@ -23,7 +23,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let disturbed = evidence.seconds.iter().filter(|second| {
         second.counts.lost_connections + second.counts.injected_faults > second.counts.short_delays
     });
-    let mut changes_us: Vec<i64> = disturbed.map(|one| one.second * SECOND_US).collect();
+    let mut changes_us: Vec<i64> = disturbed.map(|second| second.second * SECOND_US).collect();
     changes_us.extend(
         evidence
             .steps_us
@@ -40,7 +40,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         // All members report the same rebalance.
         times_us.dedup_by(|next, first| *next - *first < SAME_REBALANCE.as_micros() as i64);
         let series = times_us
-            .chunk_by(|one, next| next - one <= gap_us)
+            .chunk_by(|previous, next| next - previous <= gap_us)
             .next_back()?;
         let first_us = *series.first()?;
         let last_us = *series.last()?;

@@ -17,7 +17,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
             .stalls()
             .any(|stall| stall.segment.reason.cause == Cause::RequestLoop && duration(stall))
     };
-    let own = instance
+    let instance_loops = instance
         .evidence
         .loops
         .iter()
@@ -27,7 +27,9 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         during,
         requests,
         ..
-    } = own.filter(is_cause).max_by_key(|found| found.requests)?;
+    } = instance_loops
+        .filter(is_cause)
+        .max_by_key(|found| found.requests)?;
     let [from, length] = [during.start, during.end - during.start].map(|us| us / SECOND_US);
     let text = format!(
         "{} sent {} {api} requests in {length} s from {from} s on, and made no progress.",

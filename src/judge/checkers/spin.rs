@@ -21,22 +21,29 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         .evidence
         .processes
         .around_faults(instance.index, instance.evidence.faults.as_ref()?)?;
-    let usual = before.iter().filter_map(|one| one.cpu_percent).min()?;
+    let usual = before
+        .iter()
+        .filter_map(|sample| sample.cpu_percent)
+        .min()?;
     let usually_runnable = before
         .iter()
-        .filter_map(|one| one.runnable_percent)
+        .filter_map(|sample| sample.runnable_percent)
         .min()
         .unwrap_or(0);
-    let is_spinning = |one: &Sample| {
+    let is_spinning = |sample: &Sample| {
         let is_runnable =
-            one.runnable_percent >= Some(RUNNABLE_PERCENT.max(RATE_FACTOR * usually_runnable));
-        (is_runnable || one.cpu_percent >= Some(SPIN_CPU_PERCENT.max(RATE_FACTOR * usual)))
-            && !one.has_worked
+            sample.runnable_percent >= Some(RUNNABLE_PERCENT.max(RATE_FACTOR * usually_runnable));
+        (is_runnable || sample.cpu_percent >= Some(SPIN_CPU_PERCENT.max(RATE_FACTOR * usual)))
+            && !sample.has_worked
     };
     let spin = after
-        .split(|one| !is_spinning(one))
+        .split(|sample| !is_spinning(sample))
         .find(|run| run.len() as u64 >= SPIN_TIME.as_secs())?;
-    let mean = spin.iter().filter_map(|one| one.cpu_percent).sum::<u64>() / spin.len() as u64;
+    let mean = spin
+        .iter()
+        .filter_map(|sample| sample.cpu_percent)
+        .sum::<u64>()
+        / spin.len() as u64;
     let from = spin.first()?.at_us / SECOND_US;
     let waited = if mean < SPIN_CPU_PERCENT {
         ", and waited for more,"

@@ -40,7 +40,9 @@ pub(super) fn check(evidence: &BugEvidence<'_>) -> Option<String> {
                 // Some causes are known only to the second.
                 let has_lasted = stall.segment.from_us + STALLED_FOR_US <= stop_us
                     && stop_us / SECOND_US <= stall.segment.until_us / SECOND_US;
-                is_own(stall) && stall.instance.is_none_or(|own| own == instance) && has_lasted
+                is_own(stall)
+                    && stall.instance.is_none_or(|stalled| stalled == instance)
+                    && has_lasted
             };
             let StallSegment {
                 partition,

@@ -85,7 +85,7 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
     use BugKind::*;
     let stale = Some((Cause::StaleClientMetadata, Why::NotRefreshed));
     let unreachable = Some((Cause::UnreachableLeader, Why::ConnectionsFailed));
-    let is_cut_off = |one: &mut AppSecond| one.established = u64::from(one.second < 20);
+    let is_cut_off = |second: &mut AppSecond| second.established = u64::from(second.second < 20);
     type Row = (
         &'static str,
         Box<dyn Fn(&mut AppSecond)>,
@@ -95,68 +95,72 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
     let rows: [Row; 14] = [
         (
             "storm",
-            Box::new(|one| {
-                one.counts.metadata_requests = 50 * u64::from((20..22).contains(&one.second));
+            Box::new(|second| {
+                second.counts.metadata_requests = 50 * u64::from((20..22).contains(&second.second));
             }),
             None,
             &[MetadataStorm],
         ),
         (
             "backoffs",
-            Box::new(|one| {
-                one.counts.metadata_requests = 49 * u64::from((20..22).contains(&one.second));
+            Box::new(|second| {
+                second.counts.metadata_requests = 49 * u64::from((20..22).contains(&second.second));
             }),
             None,
             &[],
         ),
         (
             "burst",
-            Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second == 20)),
+            Box::new(|second| {
+                second.counts.metadata_requests = 500 * u64::from(second.second == 20);
+            }),
             None,
             &[],
         ),
         (
             "start-up",
-            Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second < -3)),
+            Box::new(|second| {
+                second.counts.metadata_requests = 500 * u64::from(second.second < -3);
+            }),
             None,
             &[],
         ),
         (
             "endless",
-            Box::new(|one| one.counts.metadata_requests = u64::from(one.second > 20)),
+            Box::new(|second| second.counts.metadata_requests = u64::from(second.second > 20)),
             None,
             &[EndlessRefresh],
         ),
         (
             "low max.age",
-            Box::new(|one| one.counts.metadata_requests = 1),
+            Box::new(|second| second.counts.metadata_requests = 1),
             None,
             &[],
         ),
         (
             "still failing",
-            Box::new(|one| {
-                one.counts.metadata_requests = u64::from(one.second > 20);
-                one.counts.lost_connections = 1;
+            Box::new(|second| {
+                second.counts.metadata_requests = u64::from(second.second > 20);
+                second.counts.lost_connections = 1;
             }),
             None,
             &[],
         ),
         (
             "no backoff",
-            Box::new(|one| one.failed_connections_max = 50),
+            Box::new(|second| second.failed_connections_max = 50),
             None,
             &[NoReconnectBackoff],
         ),
         (
             "backoff",
-            Box::new(|one| one.failed_connections_max = 20),
+            Box::new(|second| second.failed_connections_max = 20),
             None,
             &[],
         ),
         (
             "no refresh",
-            Box::new(|one| one.counts.lost_connections = u64::from(one.second == 20)),
+            Box::new(|second| second.counts.lost_connections = u64::from(second.second == 20)),
             stale,
             &[NoRefresh],
         ),
@@ -175,9 +179,9 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         ),
         (
             "tries",
-            Box::new(|one| {
-                one.established = 0;
-                one.counts.bootstrap_connections = u64::from(one.second % 10 == 0);
+            Box::new(|second| {
+                second.established = 0;
+                second.counts.bootstrap_connections = u64::from(second.second % 10 == 0);
             }),
             unreachable,
             &[],
@@ -213,15 +217,15 @@ fn a_long_backoff_is_no_bug_but_retries_without_a_refresh_are() {
         (&[20, 21], &[]),
         (&[20, 25, 30, 35], &[BugKind::NoRefresh]),
     ] {
-        let change = |one: &mut AppSecond| {
-            one.counts.lost_connections = u64::from(fails_at.contains(&one.second));
-            one.counts.metadata_requests = u64::from(one.second == 49);
+        let change = |second: &mut AppSecond| {
+            second.counts.lost_connections = u64::from(fails_at.contains(&second.second));
+            second.counts.metadata_requests = u64::from(second.second == 49);
         };
         assert_eq!(found(change, stale, &[]), expected, "{fails_at:?}");
     }
-    let reconnects_late = |one: &mut AppSecond| {
-        one.established = u64::from(!(20..49).contains(&one.second));
-        one.counts.connections = u64::from(one.second == 49);
+    let reconnects_late = |second: &mut AppSecond| {
+        second.established = u64::from(!(20..49).contains(&second.second));
+        second.counts.connections = u64::from(second.second == 49);
     };
     assert_eq!(
         found(
@@ -236,11 +240,11 @@ fn a_long_backoff_is_no_bug_but_retries_without_a_refresh_are() {
 #[test]
 fn silence_is_no_bug_while_a_listener_refuses_connections() {
     for established in [0, 1] {
-        let change = |one: &mut AppSecond| {
-            one.counts.lost_connections = u64::from(one.second == 20);
-            if one.second >= 20 {
-                one.established = established;
-                one.is_refusing = true;
+        let change = |second: &mut AppSecond| {
+            second.counts.lost_connections = u64::from(second.second == 20);
+            if second.second >= 20 {
+                second.established = established;
+                second.is_refusing = true;
             }
         };
         assert_eq!(
@@ -256,9 +260,9 @@ fn silence_is_no_bug_while_a_listener_refuses_connections() {
 
 #[test]
 fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
-    let change = |one: &mut AppSecond| {
-        one.counts.lost_connections = u64::from(one.second == 20);
-        one.counts.metadata_requests = u64::from(one.second == 30);
+    let change = |second: &mut AppSecond| {
+        second.counts.lost_connections = u64::from(second.second == 20);
+        second.counts.metadata_requests = u64::from(second.second == 30);
     };
     assert_eq!(
         found(
@@ -273,15 +277,15 @@ fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
 #[test]
 fn rejected_heartbeats_without_a_rejoin_are_one_eviction() {
     for (rejoins, expected) in [(true, &[BugKind::EvictionLoop][..]), (false, &[])] {
-        let change = |one: &mut AppSecond| match one.second % 5 {
+        let change = |second: &mut AppSecond| match second.second % 5 {
             0 => {
-                one.counts.errors = [(
+                second.counts.errors = [(
                     "Heartbeat UNKNOWN_MEMBER_ID".to_owned().try_into().unwrap(),
                     1,
                 )]
-                .into()
+                .into();
             }
-            1 if rejoins => one.counts.requests = [("JoinGroup".to_owned(), 1)].into(),
+            1 if rejoins => second.counts.requests = [("JoinGroup".to_owned(), 1)].into(),
             _ => {}
         };
         assert_eq!(found(change, None, &[]), expected);
@@ -299,13 +303,13 @@ fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
     for (duration, expected) in [(12, None), (40, Some(16 * SECOND_US))] {
         let mut seconds = Vec::new();
         for second in 0..duration {
-            let mut one = AppSecond {
+            let mut counted = AppSecond {
                 second,
                 ..AppSecond::default()
             };
-            one.counts.requests = [("FindCoordinator".to_owned(), 700)].into();
-            one.counts.lost_connections = u64::from(second == 0);
-            seconds.push(one);
+            counted.counts.requests = [("FindCoordinator".to_owned(), 700)].into();
+            counted.counts.lost_connections = u64::from(second == 0);
+            seconds.push(counted);
         }
         assert_eq!(
             loops(&seconds).first().map(|found| found.during.start),

@@ -17,8 +17,9 @@ impl Misrouted {
 }
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
-    let is_lasting = |one: &&Misrouted| {
-        one.is_repeated() && one.during.end - one.during.start >= MISROUTED_FOR.as_micros() as i64
+    let is_lasting = |misrouted: &&Misrouted| {
+        misrouted.is_repeated()
+            && misrouted.during.end - misrouted.during.start >= MISROUTED_FOR.as_micros() as i64
     };
     let Misrouted {
         partition,
@@ -31,7 +32,7 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         .evidence
         .misrouted
         .iter()
-        .filter(|one| one.instance == instance.index)
+        .filter(|misrouted| misrouted.instance == instance.index)
         .find(is_lasting)?;
     let since = known_since_us / SECOND_US;
     let lasted = (during.end - known_since_us) / SECOND_US;

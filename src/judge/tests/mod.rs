@@ -606,15 +606,19 @@ fn a_new_process_reports_where_it_resumes() {
     script.apply(200, Input::Process(0, ProcessState::Running));
     script.fetch(300, 2, 500);
     let resumed = script.events(400).into_iter().filter_map(|event| {
-        if let AppEvent::Resumed(one) = event {
-            Some(one)
+        if let AppEvent::Resumed(resumption) = event {
+            Some(resumption)
         } else {
             None
         }
     });
     assert_eq!(
         resumed
-            .map(|one| (one.offset, one.previous_position, one.committed))
+            .map(|resumption| (
+                resumption.offset,
+                resumption.previous_position,
+                resumption.committed
+            ))
             .collect::<Vec<_>>(),
         [(500, 900, Some(880))]
     );

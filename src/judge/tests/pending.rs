@@ -7,7 +7,7 @@ use crate::judge::{LeaderPoll, LogOffsets};
 use crate::record::apps::SkipReason;
 
 impl Script {
-    pub(super) fn write_to(&mut self, ms: u64, of: TopicPartition) {
+    pub(super) fn write_to(&mut self, ms: u64, partition: TopicPartition) {
         let batch = BatchHeader {
             records: 1,
             timestamp_ms: ms.cast_signed(),
@@ -21,12 +21,12 @@ impl Script {
                 0,
                 Body::Produce(Produce {
                     acks: -1,
-                    batches: vec![(of.clone(), batch)],
+                    batches: vec![(partition.clone(), batch)],
                     ..Produce::default()
                 }),
             ),
         );
-        self.respond(ms, 1, &call, &reply_with(of_partition(of, None)));
+        self.respond(ms, 1, &call, &reply_with(of_partition(partition, None)));
     }
 
     fn poll_log(&mut self, ms: u64, id: u128, log: std::ops::Range<i64>) {

@@ -55,10 +55,15 @@ impl Script {
         self.read_from(ms, partition(), offsets);
     }
 
-    pub(super) fn read_from(&mut self, ms: u64, of: TopicPartition, offsets: std::ops::Range<i64>) {
+    pub(super) fn read_from(
+        &mut self,
+        ms: u64,
+        partition: TopicPartition,
+        offsets: std::ops::Range<i64>,
+    ) {
         let fetch = Fetch {
             max_wait: Duration::from_millis(500),
-            offsets: vec![(of.clone(), Some(offsets.start))],
+            offsets: vec![(partition.clone(), Some(offsets.start))],
             ..Fetch::default()
         };
         let call = self.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
@@ -67,7 +72,7 @@ impl Script {
             offset: end,
             data_end: end,
             records: offsets.count() as u64,
-            ..of_partition(of, None)
+            ..of_partition(partition, None)
         };
         self.respond(ms, 1, &call, &reply_with(reply));
     }

@@ -15,13 +15,13 @@ impl Script {
             .observations(ms)
             .into_iter()
             .filter(|observation| !matches!(observation.signal, Signal::Responses { .. }));
-        all.map(|one| {
+        all.map(|observation| {
             (
-                one.signal,
-                one.node.unwrap().0,
-                one.count,
-                one.max_us / 1_000,
-                one.text.into(),
+                observation.signal,
+                observation.node.unwrap().0,
+                observation.count,
+                observation.max_us / 1_000,
+                observation.text.into(),
             )
         })
         .collect()

@@ -131,7 +131,7 @@ impl Admin {
             response.error_message.as_ref(),
         )
         .map_err(AttemptError::into_error)?;
-        let own = response.resources.iter().filter(|found| {
+        let resource_acls = response.resources.iter().filter(|found| {
             found.pattern_type == LITERAL && found.resource_name.as_str() == acl.name
         });
         let wanted = (
@@ -140,7 +140,7 @@ impl Admin {
             acl.operation as i8,
             acl.permission as i8,
         );
-        let mut entries = own.flat_map(|found| &found.acls);
+        let mut entries = resource_acls.flat_map(|found| &found.acls);
         let exists = entries.any(|found| {
             (
                 found.principal.as_str(),

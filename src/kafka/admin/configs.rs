@@ -233,14 +233,14 @@ impl Admin {
         let now = self
             .configs_of(listener, &ConfigResource::Broker(broker), Some(&names))
             .await?;
-        let own = |name: &str| {
+        let own_value = |name: &str| {
             now.get(name)
                 .filter(|value| value.is_own)
                 .map(|value| value.value.as_ref())
         };
         let is_restored = names
             .iter()
-            .all(|name| own(name) == original.set.get(*name).map(Some));
+            .all(|name| own_value(name) == original.set.get(*name).map(Some));
         if is_restored { Ok(()) } else { Err(rejection) }
     }
 }

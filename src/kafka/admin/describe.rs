@@ -403,6 +403,6 @@ pub(super) fn wire_name(topic: &TopicName) -> WireTopicName {
     WireTopicName(text(topic.as_str()))
 }
 
-pub(super) fn text(of: &str) -> StrBytes {
-    StrBytes::from_string(of.to_owned())
+pub(super) fn text(value: &str) -> StrBytes {
+    StrBytes::from_string(value.to_owned())
 }

@@ -28,7 +28,7 @@ pub enum AdminError {
         "{}",
         summarised(
             "topic",
-            failed.iter().map(|one| (one.topic.to_string(), one.code, one.message.as_deref()))
+            failed.iter().map(|failure| (failure.topic.to_string(), failure.code, failure.message.as_deref()))
         )
     )]
     Topics {
@@ -40,7 +40,7 @@ pub enum AdminError {
         "{}",
         summarised(
             "partition",
-            failed.iter().map(|one| (one.partition.to_string(), one.code, one.message.as_deref()))
+            failed.iter().map(|failure| (failure.partition.to_string(), failure.code, failure.message.as_deref()))
         )
     )]
     Partitions {

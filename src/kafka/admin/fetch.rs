@@ -176,7 +176,7 @@ impl Caller {
             .aborted_transactions
             .iter()
             .flatten()
-            .map(|of| (of.first_offset, of.producer_id.0))
+            .map(|transaction| (transaction.first_offset, transaction.producer_id.0))
             .collect();
         Ok(FetchedBatches {
             log: partition.records.unwrap_or_default(),

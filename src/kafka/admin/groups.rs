@@ -277,7 +277,7 @@ impl Admin {
                 response
                     .members
                     .first()
-                    .map_or(response.error_code, |one| one.error_code),
+                    .map_or(response.error_code, |member| member.error_code),
             )
         };
         if code == UNKNOWN_MEMBER_ID {
@@ -381,7 +381,7 @@ impl Admin {
         partitions: &[TopicPartition],
     ) -> Result<(), AdminError> {
         let topics = partitions
-            .chunk_by(|one, next| one.topic == next.topic)
+            .chunk_by(|previous, next| previous.topic == next.topic)
             .map(|of_topic| {
                 let entry = |partition: &TopicPartition| {
                     OffsetCommitRequestPartition::default()

@@ -124,7 +124,7 @@ fn applying(
     let of_clients = entries
         .iter()
         .filter(|entry| named(entry, ENTITY).is_none_or(|id| is_wanted(&id)));
-    let (own, others): (Vec<_>, Vec<_>) = of_clients
+    let (without_user, others): (Vec<_>, Vec<_>) = of_clients
         .partition(|entry| named(entry, USER).is_none_or(|user| Some(user.as_str()) == principal));
     let is_known = |key: &StrBytes| {
         principal.is_some()
@@ -133,12 +133,12 @@ fn applying(
                 .flat_map(|entry| &entry.values)
                 .all(|quota| quota.key != *key)
     };
-    let values = own
+    let values = without_user
         .iter()
         .flat_map(|entry| &entry.values)
         .filter(|quota| is_known(&quota.key));
     let mut quotas = Vec::from_iter(values.map(|quota| (quota.key.to_string(), quota.value)));
-    quotas.order_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+    quotas.order_by(|first, other| first.0.cmp(&other.0).then(first.1.total_cmp(&other.1)));
     quotas.dedup();
     quotas
 }

@@ -136,8 +136,12 @@ mod tests {
             assert_eq!(traffic.requests.values().sum::<u64>(), 1);
             bytes.push((traffic.response_bytes, result.unwrap()));
         }
-        let [all, none, one, unknown] = <[(u64, ResponseCounts); 4]>::try_from(bytes).unwrap();
-        assert!(all.0 > one.0 && one.0 > none.0, "{all:?} {one:?} {none:?}");
+        let [all, none, one_topic, unknown] =
+            <[(u64, ResponseCounts); 4]>::try_from(bytes).unwrap();
+        assert!(
+            all.0 > one_topic.0 && one_topic.0 > none.0,
+            "{all:?} {one_topic:?} {none:?}"
+        );
         let counts = |result: &ResponseCounts| {
             (
                 result.topics,
@@ -146,7 +150,7 @@ mod tests {
             )
         };
         assert_eq!(
-            [&all.1, &none.1, &one.1, &unknown.1].map(counts),
+            [&all.1, &none.1, &one_topic.1, &unknown.1].map(counts),
             [
                 (2, 200, vec![]),
                 (0, 0, vec![]),

@@ -194,20 +194,20 @@ async fn the_replication_factor_that_a_policy_requires_is_found() {
 
 #[tokio::test(start_paused = true)]
 async fn metadata_comes_only_from_the_own_cluster() {
-    let (_, own) = one_broker().await;
+    let (_, broker) = one_broker().await;
     let (other_state, other) = one_broker().await;
     other_state.lock().unwrap().cluster_id = Some("other");
     let admin = Admin::new(
-        vec![other.host_port(), own.host_port()],
+        vec![other.host_port(), broker.host_port()],
         "chaos-admin",
         Clock::real(),
     )
     .in_cluster("fake");
     assert_eq!(
         admin.metadata(None).await.unwrap().brokers[0].listener,
-        own.host_port()
+        broker.host_port()
     );
-    admin.own_brokers_at(&own.host_port()).await.unwrap();
+    admin.own_brokers_at(&broker.host_port()).await.unwrap();
     assert!(matches!(
         admin.own_brokers_at(&other.host_port()).await,
         Err(AdminError::OtherCluster { .. })

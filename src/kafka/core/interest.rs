@@ -118,22 +118,22 @@ mod tests {
     fn every_use_extends_the_expiry_even_if_topics_alternate() {
         let idle_max = Duration::from_millis(5_000);
         let at = |ms| Moment(1_000_000_000) + Duration::from_millis(ms);
-        let one = TopicName::from("one");
+        let first = TopicName::from("one");
         let other = TopicName::from("other");
         let mut interest = TopicInterest::new(idle_max);
-        assert!(interest.add(&one, at(0)));
+        assert!(interest.add(&first, at(0)));
         assert!(interest.add(&other, at(1)));
         for ms in 0..100 {
-            assert!(!interest.add(&one, at(10 + ms)));
+            assert!(!interest.add(&first, at(10 + ms)));
             assert!(
                 !interest.add(&TopicName::from("other"), at(20 + ms)),
                 "an equal name is the same topic"
             );
         }
-        interest.answered(&one);
+        interest.answered(&first);
         interest.answered(&other);
-        assert!(interest.retain(&one, at(5_108)));
-        assert!(!interest.retain(&one, at(5_109)), "last used at 109");
+        assert!(interest.retain(&first, at(5_108)));
+        assert!(!interest.retain(&first, at(5_109)), "last used at 109");
         assert!(interest.retain(&other, at(5_118)));
         assert!(!interest.add(&other, at(6_000)));
         assert!(

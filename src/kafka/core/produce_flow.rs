@@ -109,7 +109,7 @@ impl ProducerCore {
     }
 
     fn send_batches(&mut self, node: BrokerId, mut batches: Vec<Batch>, now: Moment) {
-        batches.sort_by(|one, other| one.topic.cmp(&other.topic));
+        batches.sort_by(|first, other| first.topic.cmp(&other.topic));
         let Some(version) = self.connections.version_for::<ProduceRequest>(node) else {
             return self.fail_unencodable(batches, None, now);
         };

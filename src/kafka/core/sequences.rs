@@ -62,10 +62,10 @@ pub(crate) fn advanced(sequence: i32, count: i32) -> i32 {
     sequence.wrapping_add(count) & i32::MAX
 }
 
-/// Whether `one` comes after `other`, by less than half the range of sequence numbers.
-fn is_later(one: i32, other: i32) -> bool {
+/// Whether `first` comes after `other`, by less than half the range of sequence numbers.
+fn is_later(first: i32, other: i32) -> bool {
     const HALF: i32 = 1 << 30;
-    let distance = one.wrapping_sub(other) & i32::MAX;
+    let distance = first.wrapping_sub(other) & i32::MAX;
     (1..HALF).contains(&distance)
 }
 

@@ -11,9 +11,9 @@ use crate::kafka::wire::batch_header::batch_headers;
 pub(super) fn data_end(log: &[u8], aborted: &[fetch_response::AbortedTransaction]) -> Option<i64> {
     let mut coming: Vec<(i64, i64)> = aborted
         .iter()
-        .map(|one| (one.first_offset, one.producer_id.0))
+        .map(|transaction| (transaction.first_offset, transaction.producer_id.0))
         .collect();
-    coming.sort_unstable_by(|one, other| other.cmp(one));
+    coming.sort_unstable_by(|first, other| other.cmp(first));
     let mut open = BTreeSet::new();
     let mut end = None;
     for batch in batch_headers(log) {

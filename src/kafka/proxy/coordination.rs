@@ -325,12 +325,12 @@ pub(super) fn offsets(
     let mut offsets = Vec::new();
     for topic in topics {
         let name = view.topic(&topic.name, topic.topic_id);
-        offsets.extend(
-            topic
-                .partitions
-                .iter()
-                .map(|one| (partition(&name, one.partition_index), one.committed_offset)),
-        );
+        offsets.extend(topic.partitions.iter().map(|offset| {
+            (
+                partition(&name, offset.partition_index),
+                offset.committed_offset,
+            )
+        }));
     }
     offsets
 }

@@ -306,5 +306,5 @@ pub(crate) fn errors_of(api: &str) -> &'static [BrokerError] {
 }
 
 pub(crate) fn broker_error(api: &str, error: &str) -> Option<&'static BrokerError> {
-    errors_of(api).iter().find(|one| one.name == error)
+    errors_of(api).iter().find(|known| known.name == error)
 }

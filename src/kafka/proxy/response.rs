@@ -105,7 +105,7 @@ macro_rules! addresses {
     ($self:ident, $list:expr, $node:ident) => {
         $list
             .iter_mut()
-            .try_for_each(|one| $self.address(one.$node, &mut one.host, &mut one.port))
+            .try_for_each(|entry| $self.address(entry.$node, &mut entry.host, &mut entry.port))
     };
 }
 
@@ -321,7 +321,7 @@ impl Rewrite<'_, '_> {
     /// A leader hint as the client gets it: stale metadata hides it.
     fn hint(
         &mut self,
-        of: &TopicPartition,
+        partition: &TopicPartition,
         node: &mut messages::BrokerId,
         epoch: &mut i32,
     ) -> Option<PartitionLeader> {
@@ -337,8 +337,8 @@ impl Rewrite<'_, '_> {
             .context
             .view
             .leaders
-            .get_mut(&of.topic)
-            .and_then(|leaders| leaders.get_mut(&of.partition));
+            .get_mut(&partition.topic)
+            .and_then(|leaders| leaders.get_mut(&partition.partition));
         for known in known.into_iter().filter(|known| known.epoch < leader.epoch) {
             *known = leader;
         }
@@ -486,13 +486,13 @@ impl Rewrite<'_, '_> {
             .flat_map(|topic| &topic.partition_responses);
         Ok(all.fold(
             reply(0, Content::Partitions(partitions))?.throttled(response.throttle_time_ms),
-            |reply, one| {
+            |reply, entry| {
                 // The message of a record says more than that of its batch.
-                let of_record = one
+                let of_record = entry
                     .record_errors
                     .iter()
                     .find_map(|record| record.batch_index_error_message.as_ref());
-                reply.with_message(one.error_code, of_record.or(one.error_message.as_ref()))
+                reply.with_message(entry.error_code, of_record.or(entry.error_message.as_ref()))
             },
         ))
     }
@@ -551,16 +551,16 @@ impl Rewrite<'_, '_> {
         let mut partitions = Vec::new();
         for topic in &mut response.responses {
             let name = self.context.view.topic(&topic.topic, topic.topic_id);
-            for one in &mut topic.partitions {
-                if self.fail(&mut one.error_code) {
+            for entry in &mut topic.partitions {
+                if self.fail(&mut entry.error_code) {
                     let failed = fetch_response::PartitionData::default()
-                        .with_partition_index(one.partition_index)
+                        .with_partition_index(entry.partition_index)
                         .with_high_watermark(-1);
-                    *one = failed
-                        .with_error_code(one.error_code)
+                    *entry = failed
+                        .with_error_code(entry.error_code)
                         .with_records(Some(Bytes::new()));
                 }
-                let log = one.records.clone().unwrap_or_default();
+                let log = entry.records.clone().unwrap_or_default();
                 if let Some(first) = batch_headers(&log).next()
                     && self.fault == Some(Fault::CorruptFetch)
                     && !self.is_injected
@@ -569,22 +569,25 @@ impl Rewrite<'_, '_> {
                     // usually data.
                     let mut corrupt = BytesMut::from(&log[..]);
                     corrupt[first.bytes - 2] ^= 0xff;
-                    one.records = Some(corrupt.freeze());
+                    entry.records = Some(corrupt.freeze());
                     self.is_injected = true;
                 }
                 let (records, end) = batch_headers(&log).fold((0, -1), |(sum, _), batch| {
                     (sum + u64::from(batch.records), batch.next_offset)
                 });
-                let result =
-                    of_partition(partition(&name, one.partition_index), one.error_code, end);
+                let result = of_partition(
+                    partition(&name, entry.partition_index),
+                    entry.error_code,
+                    end,
+                );
                 let hint = self.hint(
                     &result.partition,
-                    &mut one.current_leader.leader_id,
-                    &mut one.current_leader.leader_epoch,
+                    &mut entry.current_leader.leader_id,
+                    &mut entry.current_leader.leader_epoch,
                 );
                 let data_end = data_end(
                     &log,
-                    one.aborted_transactions.as_deref().unwrap_or_default(),
+                    entry.aborted_transactions.as_deref().unwrap_or_default(),
                 );
                 partitions.push(PartitionReply {
                     records,
@@ -605,9 +608,10 @@ impl Rewrite<'_, '_> {
         let mut partitions = Vec::new();
         for topic in &response.responses {
             let name = self.context.view.topic("", topic.topic_id);
-            for one in &topic.partitions {
+            for entry in &topic.partitions {
                 let acquired = || {
-                    one.acquired_records
+                    entry
+                        .acquired_records
                         .iter()
                         .map(|range| range.first_offset..range.last_offset.saturating_add(1))
                 };
@@ -617,7 +621,11 @@ impl Rewrite<'_, '_> {
                     .fold(0, u64::saturating_add);
                 partitions.push(PartitionReply {
                     records,
-                    ..of_partition(partition(&name, one.partition_index), one.error_code, end)
+                    ..of_partition(
+                        partition(&name, entry.partition_index),
+                        entry.error_code,
+                        end,
+                    )
                 });
             }
         }
@@ -659,9 +667,10 @@ impl Rewrite<'_, '_> {
             )?;
         }
         let first = response.coordinators.first();
-        let (code, message) = first.map_or((response.error_code, &response.error_message), |one| {
-            (one.error_code, &one.error_message)
-        });
+        let (code, message) = first
+            .map_or((response.error_code, &response.error_message), |entry| {
+                (entry.error_code, &entry.error_message)
+            });
         Ok(reply(code, Content::Other)?.with_message(code, message.as_ref()))
     }
 
@@ -669,8 +678,12 @@ impl Rewrite<'_, '_> {
         let mut partitions = Vec::new();
         for topic in &response.topics {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
-            partitions.extend(topic.partitions.iter().map(|one| {
-                of_partition(partition(&name, one.partition_index), one.error_code, -1)
+            partitions.extend(topic.partitions.iter().map(|entry| {
+                of_partition(
+                    partition(&name, entry.partition_index),
+                    entry.error_code,
+                    -1,
+                )
             }));
         }
         reply(0, Content::Partitions(partitions))
@@ -679,14 +692,14 @@ impl Rewrite<'_, '_> {
     fn failed_offsets(&mut self, response: &mut ListOffsetsResponse) -> EditResult {
         let mut code = 0;
         self.fail(&mut code);
-        for one in response
+        for entry in response
             .topics
             .iter_mut()
             .flat_map(|topic| &mut topic.partitions)
         {
-            *one = list_offsets_response::ListOffsetsPartitionResponse::default()
-                .with_partition_index(one.partition_index);
-            one.error_code = code;
+            *entry = list_offsets_response::ListOffsetsPartitionResponse::default()
+                .with_partition_index(entry.partition_index);
+            entry.error_code = code;
         }
         reply(code, Content::Other)
     }
@@ -694,13 +707,13 @@ impl Rewrite<'_, '_> {
     fn failed_epochs(&mut self, response: &mut OffsetForLeaderEpochResponse) -> EditResult {
         let mut code = 0;
         self.fail(&mut code);
-        for one in response
+        for entry in response
             .topics
             .iter_mut()
             .flat_map(|topic| &mut topic.partitions)
         {
-            *one = offset_for_leader_epoch_response::EpochEndOffset::default()
-                .with_partition(one.partition)
+            *entry = offset_for_leader_epoch_response::EpochEndOffset::default()
+                .with_partition(entry.partition)
                 .with_error_code(code);
         }
         reply(code, Content::Other)
@@ -744,22 +757,22 @@ impl Rewrite<'_, '_> {
         for topic in &response.topics {
             let name = topic.name.as_str().into();
             let all = topic.partitions.iter();
-            partitions.extend(all.map(|one| {
+            partitions.extend(all.map(|entry| {
                 of_partition(
-                    partition(&name, one.partition_index),
-                    one.error_code,
-                    one.committed_offset,
+                    partition(&name, entry.partition_index),
+                    entry.error_code,
+                    entry.committed_offset,
                 )
             }));
         }
         for topic in response.groups.iter().flat_map(|group| &group.topics) {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
             let all = topic.partitions.iter();
-            partitions.extend(all.map(|one| {
+            partitions.extend(all.map(|entry| {
                 of_partition(
-                    partition(&name, one.partition_index),
-                    one.error_code,
-                    one.committed_offset,
+                    partition(&name, entry.partition_index),
+                    entry.error_code,
+                    entry.committed_offset,
                 )
             }));
         }

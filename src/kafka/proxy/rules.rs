@@ -156,8 +156,8 @@ impl Rules {
         let lasting = self
             .all
             .iter()
-            .find(|one| one.still_hits(call, broker))
-            .map(|one| one.rule);
+            .find(|armed| armed.still_hits(call, broker))
+            .map(|armed| armed.rule);
         let Some(at) = self.fire(call, lasting.is_some(), phase, rng) else {
             return lasting.map(|rule| (rule, None));
         };

@@ -271,7 +271,7 @@ impl Tap {
         };
         self.report_rejection(context);
         let fault = self.choose(&call, &frame, context);
-        let own = fault
+        let answer = fault
             .and_then(|fault| fault.respond(&call, decoded, context.view))
             .transpose()
             .map_err(CloseReason::Violation)?;
@@ -285,19 +285,19 @@ impl Tap {
             has_brokers_errors,
             ..PendingRequest::default()
         };
-        match (fault, own) {
-            (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
+        match (fault, answer) {
+            (Some(Fault::ErrorAfter { .. }), answer @ Some(_)) => pending.replacement = answer,
             // The request changes nothing, so it makes no difference that the broker gets it.
             (Some(Fault::ErrorAfter { api, code }), None) => {
                 pending.fault = Some(Fault::Error { api, code });
             }
-            (_, own @ Some(_)) => {
+            (_, answer @ Some(_)) => {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
                 if fault == Some(Fault::Reject) {
                     (context.observe)(ProxyEvent::RejectedForGood);
                 }
                 pending.fault = None;
-                pending.response = own;
+                pending.response = answer;
             }
             (_, None) => {
                 pending.response = sasl_response.or(unsupported_version(&call)
@@ -581,12 +581,12 @@ fn sasl_tokens(header: &Header) -> Result<u8, String> {
 fn unsupported_version(call: &Call) -> Option<Result<Bytes, String>> {
     let max = ApiVersionsResponse::VERSIONS.max;
     (call.api == ApiKey::ApiVersions as i16 && call.version > max).then(|| {
-        let own = ApiVersion::default()
+        let api_version = ApiVersion::default()
             .with_api_key(call.api)
             .with_max_version(max);
         let response = ApiVersionsResponse::default()
             .with_error_code(ErrorCode::UNSUPPORTED_VERSION.0)
-            .with_api_keys(vec![own]);
+            .with_api_keys(vec![api_version]);
         encode_response(call.correlation_id, 0, &response)
     })
 }

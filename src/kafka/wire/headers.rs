@@ -21,7 +21,7 @@ impl<'a> Headers<'a> {
     /// The value of the last header with this name.
     pub(crate) fn get(self, name: &str) -> Option<&'a [u8]> {
         self.iter()
-            .filter(|(own, _)| *own == name.as_bytes())
+            .filter(|(header_name, _)| *header_name == name.as_bytes())
             .last()?
             .1
     }

@@ -89,10 +89,10 @@ impl ProduceWriter {
         self.buffer.put_i32(timeout_ms);
         self.length(
             batches
-                .chunk_by(|one, next| one.topic == next.topic)
+                .chunk_by(|previous, next| previous.topic == next.topic)
                 .count(),
         );
-        for topic in batches.chunk_by(|one, next| one.topic == next.topic) {
+        for topic in batches.chunk_by(|previous, next| previous.topic == next.topic) {
             self.topic(version, topic);
         }
         self.end_of_structure();

@@ -271,7 +271,7 @@ impl Metadata {
             .values()
             .map(|(broker, _)| broker.clone())
             .chain(absent)
-            .map(|one| (one.id, one))
+            .map(|broker| (broker.id, broker))
             .collect_tree();
         image
     }

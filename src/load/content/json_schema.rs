@@ -160,9 +160,9 @@ fn values_of(schema: &mut Value, keyword: &str) -> Vec<String> {
 /// The other files that a schema refers to.
 fn referenced(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
     let mut schema = parse(path, text)?;
-    let [mut names, own] = ["$ref", "$id"].map(|keyword| values_of(&mut schema, keyword));
+    let [mut names, ids] = ["$ref", "$id"].map(|keyword| values_of(&mut schema, keyword));
     let is_own = |name: &String| {
-        own.contains(name) || (!name.starts_with("../") && own.iter().any(|id| leads_to(name, id)))
+        ids.contains(name) || (!name.starts_with("../") && ids.iter().any(|id| leads_to(name, id)))
     };
     names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !is_own(name));
     names.sort();
@@ -188,14 +188,14 @@ impl Validator {
                 pattern::prepare(keywords, can_rename);
             });
         }
-        let own = schemas[schemas.len() - 1].1.clone();
+        let main_schema = schemas[schemas.len() - 1].1.clone();
         let mut options =
             pattern::with_keyword(jsonschema::options()).with_retriever(Imported(schemas));
-        if own["$schema"].is_null() {
+        if main_schema["$schema"].is_null() {
             // Confluent's default.
             options = options.with_draft(jsonschema::Draft::Draft7);
         }
-        let validator = options.build(&own).map_err(|error| {
+        let validator = options.build(&main_schema).map_err(|error| {
             ContentError::new(
                 &spec.schema_file,
                 format!("invalid JSON Schema at #{}: {error}", error.instance_path),

@@ -57,7 +57,7 @@ fn built_in(name: &str) -> Option<String> {
 /// The path of the first `required` field that a message, or one within it, lacks.
 fn missing_field(message: &DynamicMessage) -> Option<String> {
     let descriptor = message.descriptor();
-    let own = descriptor
+    let missing = descriptor
         .fields()
         .find(|field| field.cardinality() == Cardinality::Required && !message.has_field(field));
     let within = || {
@@ -65,7 +65,7 @@ fn missing_field(message: &DynamicMessage) -> Option<String> {
             .fields()
             .find_map(|(field, value)| Some(format!("{}.{}", field.name(), missing_within(value)?)))
     };
-    own.map(|field| field.name().to_owned()).or_else(within)
+    missing.map(|field| field.name().to_owned()).or_else(within)
 }
 
 fn missing_within(value: &Value) -> Option<String> {
@@ -139,18 +139,18 @@ impl Encoder {
         files: &PlanFiles,
     ) -> Result<(Self, Vec<SchemaFile>), ContentError> {
         let files = imports::read(spec, files, &LANGUAGE)?;
-        let own = &files[files.len() - 1];
+        let main_file = &files[files.len() - 1];
         let mut compiler = protox::Compiler::with_file_resolver(Resolver(files.clone()));
-        compiler.open_file(&own.name).map_err(|error| {
+        compiler.open_file(&main_file.name).map_err(|error| {
             let file = files
                 .iter()
                 .find(|file| Some(file.name.as_str()) == error.file())
-                .unwrap_or(own);
+                .unwrap_or(main_file);
             invalid(&error, &file.path)
         })?;
         let all = compiler
             .descriptor_pool()
-            .get_file_by_name(&own.name)
+            .get_file_by_name(&main_file.name)
             .as_ref()
             .map(messages)
             .unwrap_or_default();
@@ -167,7 +167,7 @@ impl Encoder {
                 |name| format!("it has no message {name:?}, only: {known}"),
             );
             return Err(ContentError::new(
-                &own.path,
+                &main_file.path,
                 problem,
                 "name the file that defines the records' message, and that `message`",
             ));

@@ -113,7 +113,7 @@ fn decode(format: FileFormat, stored: &mut FileRecord) -> Result<(), String> {
     stored.headers.retain(|(name, _)| {
         ![ID_HEADER, STEP_HEADER]
             .iter()
-            .any(|own| own.as_bytes() == name)
+            .any(|reserved| reserved.as_bytes() == name)
     });
     Ok(())
 }

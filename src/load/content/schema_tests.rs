@@ -277,11 +277,11 @@ fn a_listed_schema_is_found_by_its_id() {
 
 #[test]
 fn a_file_of_the_same_name_in_the_directory_above_is_another_schema() {
-    let own = r#"{"$id":"https://example.com/v2/o.json","allOf":[{"$ref":"../o.json"}]}"#;
+    let schema = r#"{"$id":"https://example.com/v2/o.json","allOf":[{"$ref":"../o.json"}]}"#;
     let encoder = load(
         SchemaFormat::Json,
         &[
-            ("v2/o.json", own),
+            ("v2/o.json", schema),
             ("v2/../o.json", r#"{"type":"integer"}"#),
         ],
     )

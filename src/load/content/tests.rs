@@ -70,8 +70,11 @@ fn a_template_depends_only_on_the_seed_and_covers_its_ranges() {
     let all = values(&content, 7, 1, 200);
     assert!(all == values(&content, 7, 1, 200) && all[0] != values(&content, 8, 1, 1)[0]);
     let distinct = |field: &str| {
-        let of = |text: &String| serde_json::from_str::<Value>(text).unwrap()[field].to_string();
-        Vec::from_iter(std::collections::BTreeSet::from_iter(all.iter().map(of)))
+        let field_in =
+            |text: &String| serde_json::from_str::<Value>(text).unwrap()[field].to_string();
+        Vec::from_iter(std::collections::BTreeSet::from_iter(
+            all.iter().map(field_in),
+        ))
     };
     assert_eq!(
         [

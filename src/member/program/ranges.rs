@@ -20,10 +20,10 @@ const DUE_RESOLUTION_US: u64 = 250;
 pub(super) type Offsets = BTreeMap<TopicPartition, i64>;
 
 pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
-    let follows = |one: &M, next: &M| {
-        one.offset() + 1 == next.offset()
-            && one.partition() == next.partition()
-            && one.topic() == next.topic()
+    let follows = |previous: &M, next: &M| {
+        previous.offset() + 1 == next.offset()
+            && previous.partition() == next.partition()
+            && previous.topic() == next.topic()
     };
     let range = |run: &[M]| {
         let first = &run[0];

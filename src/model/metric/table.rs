@@ -445,7 +445,7 @@ fn records() -> Vec<MetricRow> {
 }
 
 fn producer_requests() -> Vec<MetricRow> {
-    let of = |metric, member: &str, about| {
+    let metric_row = |metric, member: &str, about| {
         row(
             metric,
             name("metadata-requests", member),
@@ -456,29 +456,29 @@ fn producer_requests() -> Vec<MetricRow> {
         )
     };
     let by = |reason: &'static str, about| {
-        of(
+        metric_row(
             RequestsByReason(reason),
             &format!("by-{}", reason.replace('_', "-")),
             about,
         )
     };
     vec![
-        of(
+        metric_row(
             RequestsPerProducerMax,
             "per-producer",
             "maximum Metadata requests per producer",
         ),
-        of(
+        metric_row(
             RequestsPerProducerMedian,
             "per-producer.median",
             "median Metadata requests per producer",
         ),
-        of(
+        metric_row(
             RequestsPerProducerSecondMax,
             "per-producer-second.max",
             "peak Metadata requests of any producer in one second",
         ),
-        of(
+        metric_row(
             RequestsByAgePerProducerMax,
             "by-age.per-producer",
             "maximum periodic metadata refreshes per producer",
@@ -508,7 +508,7 @@ fn request_rates(
     run: MetricScope,
     baseline: MetricScope,
 ) -> Vec<MetricRow> {
-    let of = |measure, member, unit, scope, about| {
+    let metric_row = |measure, member, unit, scope, about| {
         row(
             Requests(client_kind, measure),
             name(family, member),
@@ -523,22 +523,22 @@ fn request_rates(
         Requesters => ("sent", "Metadata requests sent by requesters"),
     };
     vec![
-        of(RequestMeasure::Total, total, Count, run, about),
-        of(
+        metric_row(RequestMeasure::Total, total, Count, run, about),
+        metric_row(
             RequestMeasure::PerSecond,
             "per-second",
             PerSecond,
             baseline,
             "Metadata request rate",
         ),
-        of(
+        metric_row(
             RequestMeasure::PerSecondMax,
             "per-second.max",
             Count,
             run,
             "peak Metadata requests of any group in one second",
         ),
-        of(
+        metric_row(
             RequestMeasure::PerSecondPer1000Clients,
             "per-second-per-1000-clients",
             PerSecond,
@@ -554,7 +554,7 @@ fn request_costs(
     run: MetricScope,
     baseline: MetricScope,
 ) -> Vec<MetricRow> {
-    let of = |measure, member, unit, scope, about| {
+    let metric_row = |measure, member, unit, scope, about| {
         row(
             Requests(client_kind, measure),
             name(family, member),
@@ -565,21 +565,21 @@ fn request_costs(
         )
     };
     let mut rows = vec![
-        of(
+        metric_row(
             RequestMeasure::RequestBytes,
             "request-bytes",
             Bytes,
             run,
             "total size of Metadata requests",
         ),
-        of(
+        metric_row(
             RequestMeasure::ResponseBytes,
             "response-bytes",
             Bytes,
             run,
             "total size of Metadata responses",
         ),
-        of(
+        metric_row(
             RequestMeasure::ResponseBytesPerSecond,
             "response-bytes-per-second",
             BytesPerSecond,
@@ -599,7 +599,7 @@ fn request_costs(
 }
 
 fn layers() -> Vec<MetricRow> {
-    let of = |layer: &'static str, scope, about| {
+    let metric_rows = |layer: &'static str, scope, about| {
         times(
             |at| Layer(layer, at),
             &format!("layer.{}", layer.replace('_', "-")),
@@ -609,42 +609,42 @@ fn layers() -> Vec<MetricRow> {
         )
     };
     [
-        of(
+        metric_rows(
             "detected",
             CLUSTER_STEPS,
             "time from the step until the controller writes the change to the KRaft metadata log",
         ),
-        of(
+        metric_rows(
             "committed",
             CLUSTER_STEPS,
             "time from the step until the quorum commits the change",
         ),
-        of(
+        metric_rows(
             "fetched",
             CLUSTER_STEPS,
             "time from the step until a node fetches the change",
         ),
-        of(
+        metric_rows(
             "broker_cache",
             CLUSTER_STEPS,
             "time from the step until a broker's Metadata responses show the change",
         ),
-        of(
+        metric_rows(
             "servable",
             CLUSTER_STEPS,
             "time from the step until the new leader accepts requests",
         ),
-        of(
+        metric_rows(
             "client_cache",
             STEPS,
             "time from the step until a producer's metadata cache shows the change",
         ),
-        of(
+        metric_rows(
             "route",
             STEPS,
             "time from the step until a producer's requests reach the new leader",
         ),
-        of(
+        metric_rows(
             "delivery",
             STEPS,
             "time from the step until acknowledgements resume",
@@ -654,16 +654,16 @@ fn layers() -> Vec<MetricRow> {
 }
 
 fn growth() -> Vec<MetricRow> {
-    let of = |metric: fn(Point) -> MetricId, family, about| {
+    let metric_rows = |metric: fn(Point) -> MetricId, family, about| {
         times(metric, family, MEDIAN_P99_MAX, STEPS, about)
     };
     [
-        of(
+        metric_rows(
             GrowthCached,
             "growth.cached",
             "time from adding partitions until a producer's metadata cache shows them",
         ),
-        of(
+        metric_rows(
             GrowthFirstUse,
             "growth.first-use",
             "time from that cache update to the producer's first acknowledgement on a new \
@@ -682,7 +682,7 @@ fn growth() -> Vec<MetricRow> {
 }
 
 fn first_acks() -> Vec<MetricRow> {
-    let of = |stage, family, about| {
+    let metric_rows = |stage, family, about| {
         times(
             |at| FirstAck(stage, at),
             family,
@@ -692,27 +692,27 @@ fn first_acks() -> Vec<MetricRow> {
         )
     };
     [
-        of(
+        metric_rows(
             Stage::Acknowledged,
             "first-ack",
             "time from producer creation to the first acknowledgement",
         ),
-        of(
+        metric_rows(
             Stage::Connected,
             "first-ack.connected",
             "time from producer creation to the first connection",
         ),
-        of(
+        metric_rows(
             Stage::Ready,
             "first-ack.ready",
             "time from producer creation to the first ApiVersions response",
         ),
-        of(
+        metric_rows(
             Stage::Metadata,
             "first-ack.metadata",
             "time from producer creation until the first topic is cached",
         ),
-        of(
+        metric_rows(
             Stage::ProducerId,
             "first-ack.producer-id",
             "time from producer creation until it has a producer ID",

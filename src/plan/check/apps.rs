@@ -327,7 +327,7 @@ pub(super) fn access<'a, 'p: 'a>(
     let (has_generated_certificate, has_sasl) = plan_state
         .security
         .as_ref()
-        .map(|of| (of.tls, of.login.is_some()))
+        .map(|security| (security.tls, security.login.is_some()))
         .unwrap_or_default();
     for fields in groups.filter(|fields| fields.choice("observe") == Some("wire")) {
         let can_resolve = fields.choice("engine") != Some("librdkafka");

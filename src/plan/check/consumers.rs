@@ -220,12 +220,12 @@ fn config(
         engine == ConsumerEngine::Native
             && unsupported::by_native_consumer(&property.key, &property.value)
     };
-    let mut own = properties::inline(fields, "config", scope);
-    properties::drop_those_of_other_clients(fields, scope, &mut own);
+    let mut inline = properties::inline(fields, "config", scope);
+    properties::drop_those_of_other_clients(fields, scope, &mut inline);
     let mut properties = Vec::new();
     for (property, _) in files.of_command(fields, scope) {
         let key = &property.key;
-        if own.iter().any(|later| later.key == *key) {
+        if inline.iter().any(|later| later.key == *key) {
             continue;
         }
         // That file also serves other clients, so what these cannot use is no mistake in it.
@@ -240,7 +240,7 @@ fn config(
             _ => properties.push(property),
         }
     }
-    properties.extend(own);
+    properties.extend(inline);
     properties.retain(|property| {
         let key = &property.key;
         let span = property.key_span.clone();

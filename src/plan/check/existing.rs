@@ -161,7 +161,8 @@ fn pods(root: &Fields<'_>) -> Option<PodSelector> {
 /// The name of a container or project, which becomes part of a request to the container engine.
 fn object_name(fields: &Fields<'_>, key: &str) -> Option<String> {
     let name = fields.text(key)?;
-    let is_allowed = |one: char| one.is_ascii_alphanumeric() || "._-".contains(one);
+    let is_allowed =
+        |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
     if !name
         .value
         .starts_with(|first: char| first.is_ascii_alphanumeric())

@@ -51,19 +51,19 @@ impl StepParts {
             step: number,
             actions,
         };
-        let own = [ancestors, &[kind.name]].concat();
+        let path = [ancestors, &[kind.name]].concat();
         match work {
             _ if kind.effect == Effect::Wait => {}
             Work::Repeat(_, steps) => {
                 for step in steps {
-                    self.add(step, number, &own);
+                    self.add(step, number, &path);
                 }
             }
-            _ if parts.is_empty() => self.0.push(step_part(own)),
+            _ if parts.is_empty() => self.0.push(step_part(path)),
             _ => self.0.extend(
                 parts
                     .iter()
-                    .map(|part| step_part([&own[..], &[part.name]].concat())),
+                    .map(|part| step_part([&path[..], &[part.name]].concat())),
             ),
         }
     }

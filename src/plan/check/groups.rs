@@ -75,7 +75,7 @@ pub(super) fn read(
         .chain(cluster.config.get("broker.rack"));
     if let Some(rack) = group
         .property("client.rack")
-        .filter(|rack| racks.all(|one| one != rack))
+        .filter(|rack| racks.all(|known| known != rack))
     {
         let problem = Problem::warning(
             span_of("client.rack"),

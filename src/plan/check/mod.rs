@@ -147,10 +147,10 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     apps::check_ports(&apps, &app_fields);
     let rules = rules::read(&root.tables("rule"), &apps, &plan_state);
     // On an existing cluster, only the run's own prefix proves that its topics are its own.
-    let namespace = rules::namespace(root).map(|own| {
+    let namespace = rules::namespace(root).map(|given| {
         existing
             .as_ref()
-            .map_or(own, |existing| existing.prefix.clone())
+            .map_or(given, |existing| existing.prefix.clone())
     });
     let prefix = existing
         .as_ref()

@@ -50,7 +50,11 @@ pub(super) fn read(
         let earlier = || {
             names
                 .iter()
-                .filter(|(_, of)| of.zip(app_name).is_none_or(|(of, app)| of == app))
+                .filter(|(_, rule_app)| {
+                    rule_app
+                        .zip(app_name)
+                        .is_none_or(|(rule_app, app)| rule_app == app)
+                })
                 .map(|(name, _)| name.as_str())
         };
         if let Some(after) = after
@@ -214,7 +218,8 @@ fn warn_if_unrealistic(
 
 pub(super) fn namespace(root: &Fields<'_>) -> Option<String> {
     let name = root.text("namespace")?;
-    let is_allowed = |one: char| one.is_ascii_alphanumeric() || one == '-' || one == '_';
+    let is_allowed =
+        |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '_';
     if name.value.starts_with(char::is_alphanumeric)
         && name.value.chars().all(is_allowed)
         && name.value.len() <= NAMESPACE_BYTES_MAX

@@ -33,7 +33,7 @@ pub(super) fn correct(guess: Guess<'_>) -> Option<Correction> {
 }
 
 fn as_property(guess: Guess<'_>) -> Option<String> {
-    let own = match guess.table.id {
+    let table_owner = match guess.table.id {
         "producers" => Some(Owner::Producer),
         "consumers" | "consumer-groups" => Some(Owner::Consumer),
         "topic" | "create-topic" | "recreate-topic" => Some(Owner::Topic),
@@ -49,7 +49,9 @@ fn as_property(guess: Guess<'_>) -> Option<String> {
                 .to_owned(),
         );
     }
-    let owner = own.filter(|own| own.has(name)).or(Owner::of(name))?;
+    let owner = table_owner
+        .filter(|owner| owner.has(name))
+        .or(Owner::of(name))?;
     let scope = match owner {
         Owner::Producer => Scope::Producer(EngineKind::Native),
         Owner::Consumer => Scope::Consumer(EngineKind::Java),
@@ -62,7 +64,7 @@ fn as_property(guess: Guess<'_>) -> Option<String> {
     let value = guess.value.and_then(scalar);
     let value = value.as_deref().unwrap_or("VALUE");
     let line = format!("`config = {{ \"{name}\" = {value} }}`");
-    Some(if Some(owner) == own {
+    Some(if Some(owner) == table_owner {
         format!("it is {}; write {line}", owner.property())
     } else {
         let section = owner.section()?;

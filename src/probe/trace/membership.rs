@@ -299,11 +299,11 @@ fn traced_node<'a>(
     addresses: &[&'a HostPort],
     is_replica: bool,
 ) -> TracedNode<'a> {
-    let own = |responses: &&AddressResponses| addresses.contains(&&responses.address);
+    let is_own_address = |responses: &&AddressResponses| addresses.contains(&&responses.address);
     let responses = observation
         .responses
         .iter()
-        .filter(own)
+        .filter(is_own_address)
         .max_by_key(|responses| responses.view.is_ok());
     let (listed_by, omitted_by): (Vec<_>, Vec<_>) = observation
         .views()
@@ -369,8 +369,12 @@ fn is_fenced(observation: &TraceRound, id: BrokerId, addresses: &[&HostPort]) ->
         let broker = cluster.brokers.iter().find(|broker| broker.id == id)?;
         Some((addresses.contains(&&responses.address), broker.is_fenced))
     });
-    let (own, others): (Vec<_>, Vec<_>) = reports.partition(|(is_own, _)| *is_own);
-    let votes = if others.is_empty() { own } else { others };
+    let (own_reports, others): (Vec<_>, Vec<_>) = reports.partition(|(is_own, _)| *is_own);
+    let votes = if others.is_empty() {
+        own_reports
+    } else {
+        others
+    };
     let fenced = votes.iter().filter(|(_, is_fenced)| *is_fenced).count();
     (!votes.is_empty()).then_some(fenced * 2 >= votes.len())
 }

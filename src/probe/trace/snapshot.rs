@@ -325,7 +325,7 @@ fn logged_row(compared: &ComparedPartition<'_>, observation: &TraceRound) -> Opt
 fn version_row(version: &PartitionVersion<'_>) -> VersionRow {
     let view = version.view;
     let nodes =
-        |of: fn(&PartitionView) -> &Vec<BrokerId>| view.map(of).cloned().unwrap_or_default();
+        |field: fn(&PartitionView) -> &Vec<BrokerId>| view.map(field).cloned().unwrap_or_default();
     VersionRow {
         shown_by: version.responders.to_vec(),
         known: view.is_some(),

@@ -290,7 +290,8 @@ pub fn translate(config: &BTreeMap<String, String>) -> Vec<(String, String)> {
 /// Whether librdkafka takes a name or a value that the table does not cover.
 fn is_passed_unchanged(key: &str, value: &str) -> bool {
     find(key).is_none_or(|row| convert(row, value).is_err())
-        && librdkafka_names::definition(key).is_some_and(|own| own.check(value.trim()).is_ok())
+        && librdkafka_names::definition(key)
+            .is_some_and(|definition| definition.check(value.trim()).is_ok())
 }
 
 /// Whether the value of a Java property reaches the properties that the table has for it.
@@ -324,10 +325,10 @@ pub fn table() -> Vec<[String; 4]> {
 pub(super) fn validate(key: &str, value: &str) -> Option<Finding> {
     let value = value.trim();
     let Some(row) = find(key) else {
-        let Some(own) = librdkafka_names::definition(key) else {
+        let Some(definition) = librdkafka_names::definition(key) else {
             return unavailable(key);
         };
-        let (message, hint) = own.check(value).err()?;
+        let (message, hint) = definition.check(value).err()?;
         return Some(about_value(key, Severity::Error, message, hint));
     };
     if keeps_meaning(key, value) {

@@ -68,7 +68,7 @@ pub(crate) fn to_java<'n>(name: &'n str, value: &str, engine: EngineKind) -> (&'
     };
     // Java's name cannot express every value, such as -1 for no periodic refresh.
     let is_lost = !librdkafka::keeps_meaning(java, &converted)
-        && definition(name).is_some_and(|own| own.check(value).is_ok());
+        && definition(name).is_some_and(|definition| definition.check(value).is_ok());
     if is_librdkafka && (NARROWER.contains(&name) || is_lost) {
         return (name, value.to_owned());
     }

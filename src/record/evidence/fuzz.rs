@@ -29,10 +29,10 @@ pub fn fuzz(data: &[u8]) -> u64 {
     let all = observations.take_all();
     assert!(
         all.iter()
-            .all(|one| !log::message(&one.text).contains(SECRET)),
+            .all(|observation| !log::message(&observation.text).contains(SECRET)),
         "{all:?}"
     );
-    all.iter().map(|one| one.count).sum()
+    all.iter().map(|observation| observation.count).sum()
 }
 
 #[test]

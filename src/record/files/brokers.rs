@@ -57,8 +57,8 @@ fn cpu_percent(before: &Usage, now: &Usage) -> Option<String> {
 }
 
 /// The sum over all probed partitions. `None` if any value is unknown.
-fn sum(led: &LedPartitions, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
-    led.probed.iter().map(of).sum()
+fn sum(led: &LedPartitions, field: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
+    led.probed.iter().map(field).sum()
 }
 
 /// The number of uncommitted records in the probed partitions that have followers. `None` if any is

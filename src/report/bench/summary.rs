@@ -230,7 +230,9 @@ impl Report<'_> {
         // an overloaded run ends is no result.
         let is_other = |run: &&BenchRun| {
             !matches!(run.variation.purpose, Purpose::Trial(_))
-                && results.unusable.is_none_or(|of| of.run != run.run)
+                && results
+                    .unusable
+                    .is_none_or(|unusable| unusable.run != run.run)
         };
         let of_run = |run: &BenchRun| {
             // Connections to a stopped broker are expected to fail.

@@ -29,7 +29,7 @@ const FAMILIES: [Family; 15] = [
                     .history
                     .samples
                     .iter()
-                    .map(|(_, one)| one.reread)
+                    .map(|(_, sample)| sample.reread)
                     .sum()
             })
         },

@@ -238,14 +238,14 @@ fn a_value_that_a_client_does_not_expose_has_no_sample() {
         second.metadata_requests = None;
     });
     let samples = samples(&stream);
-    let of = |name: &str| samples.keys().any(|series| series.starts_with(name));
+    let has_series = |name: &str| samples.keys().any(|series| series.starts_with(name));
     assert!(
-        !of("chaos_stalled_pairs")
-            && !of("chaos_stalled_max_seconds")
-            && !of("chaos_metadata_requests_total"),
+        !has_series("chaos_stalled_pairs")
+            && !has_series("chaos_stalled_max_seconds")
+            && !has_series("chaos_metadata_requests_total"),
         "{samples:?}"
     );
-    assert!(of("chaos_records_ok_total{group=\"foreign\"}"));
+    assert!(has_series("chaos_records_ok_total{group=\"foreign\"}"));
 }
 
 #[test]

@@ -56,10 +56,10 @@ fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
 }
 
 pub(super) fn progress(app: &App) -> Markup {
-    let values = |of: fn(&Progress) -> Option<u64>| {
+    let values = |field: fn(&Progress) -> Option<u64>| {
         app.progress
             .iter()
-            .filter_map(|one| Some((one.at_ms, of(&one.what)? as f64)))
+            .filter_map(|sample| Some((sample.at_ms, field(&sample.what)? as f64)))
             .collect()
     };
     let mut written: Vec<(i64, f64)> = app
@@ -119,10 +119,10 @@ pub(crate) fn section(findings: &Findings) -> Markup {
         @for app in readers.iter().take(APPS_MAX) {
             // The partition on which a restart moved the position furthest, or else the first.
             @let moved = app.resumed.iter().max_by_key(
-                |one| one.what.offset.abs_diff(one.what.previous_position)
+                |resumed| resumed.what.offset.abs_diff(resumed.what.previous_position)
             );
             @let shown = moved.and_then(
-                |one| app.offsets.get_key_value(&one.what.partition)
+                |resumed| app.offsets.get_key_value(&resumed.what.partition)
             ).or(app.offsets.first_key_value());
             @if let Some((partition, samples)) = shown {
                 @let title = format!(
@@ -139,10 +139,10 @@ pub(crate) fn section(findings: &Findings) -> Markup {
 }
 
 fn resources(name: &str, samples: &[Sample]) -> Markup {
-    let values = |of: fn(&Sample) -> Option<u64>| {
+    let values = |field: fn(&Sample) -> Option<u64>| {
         samples
             .iter()
-            .filter_map(|sample| Some((sample.at_us / 1_000, of(sample)? as f64)))
+            .filter_map(|sample| Some((sample.at_us / 1_000, field(sample)? as f64)))
             .collect()
     };
     let chart = |what: &str, unit, lines: &[Line]| {
@@ -154,17 +154,20 @@ fn resources(name: &str, samples: &[Sample]) -> Markup {
         )
     };
     let counts = [
-        ("threads", values(|one| Some(one.used.threads))),
-        ("open files", values(|one| one.used.open_files)),
-        ("connections to brokers", values(|one| one.connections)),
+        ("threads", values(|sample| Some(sample.used.threads))),
+        ("open files", values(|sample| sample.used.open_files)),
+        (
+            "connections to brokers",
+            values(|sample| sample.connections),
+        ),
     ];
     html! {
-        (chart("CPU", Unit::Percent, &[("share of one core", values(|one| one.cpu_percent))]))
+        (chart("CPU", Unit::Percent, &[("share of one core", values(|sample| sample.cpu_percent))]))
         (
             chart(
                 "memory",
                 Unit::Bytes,
-                &[("resident memory", values(|one| Some(one.used.rss_bytes)))]
+                &[("resident memory", values(|sample| Some(sample.used.rss_bytes)))]
             )
         )
         (chart("threads, files and connections", Unit::Count, &counts))
@@ -172,14 +175,14 @@ fn resources(name: &str, samples: &[Sample]) -> Markup {
 }
 
 fn offsets(samples: &[OffsetSample]) -> [Line; 2] {
-    let values = |of: fn(&OffsetSample) -> Option<i64>| {
+    let values = |field: fn(&OffsetSample) -> Option<i64>| {
         samples
             .iter()
-            .filter_map(|sample| Some((sample.at_ms, of(sample)? as f64)))
+            .filter_map(|sample| Some((sample.at_ms, field(sample)? as f64)))
             .collect()
     };
     [
-        ("fetch position", values(|one| one.position)),
-        ("committed offset", values(|one| one.committed)),
+        ("fetch position", values(|sample| sample.position)),
+        ("committed offset", values(|sample| sample.committed)),
     ]
 }

@@ -97,11 +97,11 @@ mod tests {
             }
         }
         // The SVG namespace is never fetched.
-        let own = [STYLES[1], RUN_SCRIPTS[1], COMPARE_SCRIPTS[1]]
+        let own_assets = [STYLES[1], RUN_SCRIPTS[1], COMPARE_SCRIPTS[1]]
             .join("\n")
             .replace("http://www.w3.org/2000/svg", "");
         assert!(
-            !own.contains("http://www") && !own.contains("https://"),
+            !own_assets.contains("http://www") && !own_assets.contains("https://"),
             "the page refers to the outside"
         );
     }

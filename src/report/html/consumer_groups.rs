@@ -236,7 +236,7 @@ impl Chart<'_> {
     }
 
     /// Unknown lag leaves a gap.
-    fn line(&self, of: fn(&Sample) -> Option<u64>) -> String {
+    fn line(&self, field: fn(&Sample) -> Option<u64>) -> String {
         let mut path = String::new();
         let mut command = 'M';
         let samples = &self.history.samples;
@@ -244,7 +244,7 @@ impl Chart<'_> {
             .chunks(samples.len().div_ceil(POINTS_MAX).max(1))
             .filter(|chunk| chunk[0].0.at_us <= self.history.measured.end)
         {
-            let lag = chunk.iter().filter_map(|(_, sample)| of(sample)).max();
+            let lag = chunk.iter().filter_map(|(_, sample)| field(sample)).max();
             if let Some(lag) = lag {
                 let y = self.base as f64 - LAG_HEIGHT as f64 * lag as f64 / self.peak as f64;
                 // Writing to a string cannot fail.

@@ -70,8 +70,8 @@ pub(crate) fn to_the_second(timestamp: &str) -> String {
     timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 
-pub(super) fn version<'a>(run: &'a RunStarted, of: &str) -> &'a str {
+pub(super) fn version<'a>(run: &'a RunStarted, component: &str) -> &'a str {
     run.versions
-        .get(of)
+        .get(component)
         .map_or("(version unknown)", String::as_str)
 }

@@ -146,11 +146,11 @@ pub(crate) fn section(test: Option<&LoadTest>) -> Markup {
     let Some(test) = test else {
         return Markup::default();
     };
-    let values = |of: fn(&TimePoint) -> Option<f64>| {
+    let values = |field: fn(&TimePoint) -> Option<f64>| {
         test.curves
             .timeline
             .iter()
-            .filter_map(|at| Some((at.second * 1_000, of(at)?)))
+            .filter_map(|at| Some((at.second * 1_000, field(at)?)))
             .collect()
     };
     let rates = [

@@ -106,8 +106,8 @@ pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Mark
     let all = problem.shown_observations(Detail::FULL);
     let rows = |observations: &[ProblemObservation]| {
         html! {
-            @for one in observations {
-                dt { (one.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&one.text)) }
+            @for observation in observations {
+                dt { (observation.at_ms.map(moment_ms).unwrap_or_default()) } dd { (with_code(&observation.text)) }
             }
         }
     };

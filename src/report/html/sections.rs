@@ -77,10 +77,10 @@ pub(super) fn chapters(
 
 fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup {
     match section {
-        Section::Table(_, id, of) => table(&of(content.findings), TableAttrs::with_id(id)),
-        Section::Tables(_, of) => {
+        Section::Table(_, id, build) => table(&build(content.findings), TableAttrs::with_id(id)),
+        Section::Tables(_, build) => {
             html! {
-                @for (id, titled) in of(content.findings) {
+                @for (id, titled) in build(content.findings) {
                     (table(&titled, TableAttrs::with_id(id)))
                 }
             }
@@ -172,7 +172,7 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
 }
 
 pub(crate) fn probes(findings: &Findings) -> Markup {
-    let of = |found| {
+    let probe_lines = |found| {
         probe_costs(found)
             .into_iter()
             .chain(fast_poll_timeouts(found))
@@ -180,7 +180,7 @@ pub(crate) fn probes(findings: &Findings) -> Markup {
     };
     lines(
         "Probes",
-        &findings.probes.as_ref().map_or_else(Vec::new, of),
+        &findings.probes.as_ref().map_or_else(Vec::new, probe_lines),
     )
 }
 

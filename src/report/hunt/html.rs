@@ -18,8 +18,8 @@ use crate::report::html::problems::block;
 pub(crate) fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
     let all = |findings: &[Finding]| {
         html! {
-            @for (one, number) in findings.iter().zip(1..) {
-                (finding(one, problems.of(one), number, folder))
+            @for (found, number) in findings.iter().zip(1..) {
+                (finding(found, problems.of(found), number, folder))
             }
         }
     };

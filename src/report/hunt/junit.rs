@@ -8,15 +8,15 @@ use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
 
 pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
-    let message = |one: &Finding| {
+    let message = |finding: &Finding| {
         let detail = problems
-            .of(one)
-            .map_or_else(|| one.detail.clone(), Problem::one_line);
+            .of(finding)
+            .map_or_else(|| finding.detail.clone(), Problem::one_line);
         format!(
             "{}\n{detail}\n{} Plan: {}",
-            one.description,
-            super::repeats(one),
-            one.plan
+            finding.description,
+            super::repeats(finding),
+            finding.plan
         )
     };
     let findings = summary

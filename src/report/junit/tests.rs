@@ -32,7 +32,7 @@ fn killed() -> Sample {
 
 /// Each case's class, name and time, and the name, type and message of its failure or error.
 fn cases<'a>(document: &'a Document<'a>) -> Vec<(&'a str, &'a str, Option<&'a str>, String)> {
-    let of = |case: Node<'a, 'a>| {
+    let describe = |case: Node<'a, 'a>| {
         let failure = case
             .first_element_child()
             .map_or_else(String::new, |failure| {
@@ -54,7 +54,7 @@ fn cases<'a>(document: &'a Document<'a>) -> Vec<(&'a str, &'a str, Option<&'a st
     document
         .descendants()
         .filter(|node| node.has_tag_name("testcase"))
-        .map(of)
+        .map(describe)
         .collect()
 }
 

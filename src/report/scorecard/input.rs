@@ -350,7 +350,7 @@ impl RunFile {
                 .reasons
                 .first()
                 .and_then(|at| self.reasons.reasons.get(*at))
-                .is_some_and(|own| own == reason)
+                .is_some_and(|known| known == reason)
         };
         self.problems
             .iter()
@@ -409,22 +409,26 @@ impl RunFile {
             .checks
             .iter()
             .filter(|check| check.name == app_setup_case(&app.name));
-        let mut own: Vec<&str> = setup
+        let mut setup_reasons: Vec<&str> = setup
             .flat_map(|check| &check.reasons)
             .map(String::as_str)
             .collect();
         for denial in app.denials() {
-            if !own.contains(&denial) {
-                own.push(denial);
+            if !setup_reasons.contains(&denial) {
+                setup_reasons.push(denial);
             }
         }
-        if own.is_empty() && app.connections == 0 {
-            own.push("the application never connected");
+        if setup_reasons.is_empty() && app.connections == 0 {
+            setup_reasons.push("the application never connected");
         }
         let of_run = self
             .reasons
             .texts(|class| class.invalidates_run() || class == Class::Unreliable);
-        of_run.into_iter().chain(own).map(str::to_owned).collect()
+        of_run
+            .into_iter()
+            .chain(setup_reasons)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Reasons that leave the results of the applications valid.

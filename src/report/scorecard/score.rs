@@ -152,22 +152,22 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         .iter()
         .map(|fault| fault_score(entries, &trusted, *fault))
         .collect();
-    let median = |of: fn(&App) -> u64| {
+    let median = |field: fn(&App) -> u64| {
         summary_stats(
             trusted
                 .iter()
-                .map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX))
+                .map(|entry| i64::try_from(field(entry.app)).unwrap_or(i64::MAX))
                 .collect(),
         )
         .map(|stats| stats.median)
     };
     // Zero is reported only if every trusted run measured the count.
-    let is_measured = |of: fn(&App) -> Option<u64>| {
-        !trusted.is_empty() && trusted.iter().all(|entry| of(entry.app).is_some())
+    let is_measured = |field: fn(&App) -> Option<u64>| {
+        !trusted.is_empty() && trusted.iter().all(|entry| field(entry.app).is_some())
     };
-    let worst = |of: fn(&App) -> Option<u64>| {
-        let max = entries.iter().filter_map(|entry| of(entry.app)).max();
-        max.filter(|max| *max > 0 || is_measured(of))
+    let worst = |field: fn(&App) -> Option<u64>| {
+        let max = entries.iter().filter_map(|entry| field(entry.app)).max();
+        max.filter(|max| *max > 0 || is_measured(field))
     };
     let early = trusted
         .iter()

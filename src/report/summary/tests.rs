@@ -175,10 +175,10 @@ proptest! {
                 .max(incident.longest_outage_ms);
             prop_assert_eq!(of_step().map(outage_ms).max().unwrap_or(0), total_ms);
         }
-        let longest = findings.incidents.iter().flat_map(|one| {
+        let longest = findings.incidents.iter().flat_map(|incident| {
             [
-                Some(one.longest_outage_ms),
-                one.overlap.as_ref().map(|of| of.outage_ms),
+                Some(incident.longest_outage_ms),
+                incident.overlap.as_ref().map(|overlap| overlap.outage_ms),
             ]
         });
         prop_assert_eq!(

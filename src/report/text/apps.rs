@@ -278,7 +278,7 @@ pub(crate) fn overview(findings: &Findings) -> Table {
     for flow in findings.flows.iter().filter(|flow| {
         !apps
             .iter()
-            .any(|(app, ..)| own_flow(app).is_some_and(|own| own.name == flow.name))
+            .any(|(app, ..)| own_flow(app).is_some_and(|app_flow| app_flow.name == flow.name))
     }) {
         let [input, output, lost, duplicated] = of_flow(flow);
         let unread = flow.counts.unread.map(grouped).unwrap_or_default();
@@ -307,7 +307,7 @@ pub(crate) fn overview(findings: &Findings) -> Table {
 pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
     let moved = resumed
         .iter()
-        .filter_map(|one| Some((one, one.what.offset - one.what.committed?)))
+        .filter_map(|resumed| Some((resumed, resumed.what.offset - resumed.what.committed?)))
         .filter(|(_, distance)| *distance != 0);
     let (
         Timed {
@@ -470,40 +470,48 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
         for (error, count) in &counts.errors {
             requests.row([name.clone(), error.to_string(), grouped(*count)]);
         }
-        for Timed { at_ms, what: one } in app.resumed.iter().take(RESUMED_MAX) {
-            let offsets = [Some(one.offset), Some(one.previous_position), one.committed]
-                .map(|offset| or_dash(offset.map(|offset| offset.to_string())));
+        for Timed {
+            at_ms,
+            what: resumption,
+        } in app.resumed.iter().take(RESUMED_MAX)
+        {
+            let offsets = [
+                Some(resumption.offset),
+                Some(resumption.previous_position),
+                resumption.committed,
+            ]
+            .map(|offset| or_dash(offset.map(|offset| offset.to_string())));
             resumed.row(
                 [
-                    format!("{name}/{}", one.instance),
+                    format!("{name}/{}", resumption.instance),
                     moment_ms(*at_ms),
-                    one.partition.to_string(),
+                    resumption.partition.to_string(),
                 ]
                 .into_iter()
                 .chain(offsets),
             );
         }
-        for Timed { at_ms, what: one } in &app.exits {
-            let by = if one.exit.is_planned {
+        for Timed { at_ms, what: ended } in &app.exits {
+            let by = if ended.exit.is_planned {
                 "a step"
-            } else if one.exit.is_restarted {
+            } else if ended.exit.is_restarted {
                 "itself; restarted"
-            } else if one.is_crash {
+            } else if ended.is_crash {
                 "a crash"
             } else {
                 "itself"
             };
-            let code = or_dash(one.exit.code.map(|code| code.to_string()));
-            let error = one
+            let code = or_dash(ended.exit.code.map(|code| code.to_string()));
+            let error = ended
                 .exit
                 .logged_error
                 .as_ref()
                 .map(|error| format!("earlier: {error}"));
             let last = error
-                .or_else(|| one.exit.last_output.last().map(ToString::to_string))
+                .or_else(|| ended.exit.last_output.last().map(ToString::to_string))
                 .unwrap_or_default();
             exits.row([
-                format!("{name}/{}", one.exit.instance),
+                format!("{name}/{}", ended.exit.instance),
                 moment_ms(*at_ms),
                 code,
                 by.to_owned(),

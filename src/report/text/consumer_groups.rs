@@ -131,11 +131,11 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 4] {
                 .chain(counts.map(known))
                 .chain([known(group.unread)]),
         );
-        for (source, one) in history.rebalances.iter().take(REBALANCES_MAX) {
-            let start = moment_ms(millis(one.during.start));
-            let duration = span_ms(length_ms(&one.during));
-            let generation = one.generation.to_string();
-            let trigger = code(one.trigger).replace('_', " ");
+        for (source, rebalance) in history.rebalances.iter().take(REBALANCES_MAX) {
+            let start = moment_ms(millis(rebalance.during.start));
+            let duration = span_ms(length_ms(&rebalance.during));
+            let generation = rebalance.generation.to_string();
+            let trigger = code(rebalance.trigger).replace('_', " ");
             rebalances.row([
                 name.clone(),
                 cell(source.step),
@@ -143,8 +143,8 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 4] {
                 start,
                 duration,
                 trigger,
-                grouped(one.revoked),
-                grouped(one.moved),
+                grouped(rebalance.revoked),
+                grouped(rebalance.moved),
             ]);
         }
         if history.rebalances.len() > REBALANCES_MAX {

@@ -13,16 +13,16 @@ use crate::record::files::{cell, replace_table};
 
 pub(crate) fn sentence(flow: &Flow) -> String {
     let span = |ms: u64| span_ms(ms.cast_signed());
-    let latency = flow.latency.map(|of| {
+    let latency = flow.latency.map(|latency| {
         let p99 = if flow.counts.delivered >= Some(P99_COUNT_MIN) {
-            format!(", p99 {}", span(of.p99_ms))
+            format!(", p99 {}", span(latency.p99_ms))
         } else {
             String::new()
         };
         format!(
             "; latency p50 {}{p99}, max {}",
-            span(of.p50_ms),
-            span(of.max_ms)
+            span(latency.p50_ms),
+            span(latency.max_ms)
         )
     });
     flow.summary.clone() + &latency.unwrap_or_default()

@@ -247,7 +247,7 @@ fn merged(waterfall: &Waterfall) -> Vec<WaterfallRow> {
         let is_near = |row: &WaterfallRow| {
             row.first_ms
                 .zip(stage.time_ms)
-                .is_some_and(|(row, own)| (own - row).abs() <= MERGE_WITHIN_MS)
+                .is_some_and(|(row, stage_ms)| (stage_ms - row).abs() <= MERGE_WITHIN_MS)
         };
         if let (Some(row), Some(node)) = (merge_target.filter(|row| is_near(row)), stage.node) {
             row.subject = format!("{}, {node}", row.subject);

@@ -46,9 +46,9 @@ pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Styl
     head::identity(&mut page, run);
     for section in SECTIONS {
         match section {
-            Section::Table(_, _, of) => page.table(&of(findings)),
-            Section::Tables(_, of) => {
-                for (_, table) in &of(findings) {
+            Section::Table(_, _, build) => page.table(&build(findings)),
+            Section::Tables(_, build) => {
+                for (_, table) in &build(findings) {
                     page.table(table);
                 }
             }

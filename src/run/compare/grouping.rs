@@ -316,7 +316,7 @@ mod tests {
         fs::create_dir(&comparison).unwrap();
         fs::write(comparison.join(crate::run::compare::MANIFEST), "{}").unwrap();
         fs::create_dir(&empty).unwrap();
-        let of = |folders: &[&PathBuf]| {
+        let group_folders = |folders: &[&PathBuf]| {
             of_folders(
                 &folders
                     .iter()
@@ -325,16 +325,22 @@ mod tests {
             )
             .unwrap_err()
         };
-        assert!(matches!(of(&[&run]), CompareError::OneRun { .. }));
         assert!(matches!(
-            of(&[&run, &run.join(".")]),
+            group_folders(&[&run]),
+            CompareError::OneRun { .. }
+        ));
+        assert!(matches!(
+            group_folders(&[&run, &run.join(".")]),
             CompareError::FolderTwice { .. }
         ));
         assert!(matches!(
-            of(&[&run, &comparison]),
+            group_folders(&[&run, &comparison]),
             CompareError::Manifest { .. }
         ));
-        assert!(matches!(of(&[&run, &empty]), CompareError::Replay(_)));
+        assert!(matches!(
+            group_folders(&[&run, &empty]),
+            CompareError::Replay(_)
+        ));
         let twice = [
             VariantFolders {
                 name: "a".into(),

@@ -113,8 +113,8 @@ struct TopicLoad {
 impl ClusterLayout {
     /// The values of [`LOG_PROPERTIES`] for a topic.
     pub(super) fn log_properties(&self, topic: &BTreeMap<String, String>) -> [f64; 3] {
-        LOG_PROPERTIES.map(|(own, of_broker, default)| {
-            number(topic, own)
+        LOG_PROPERTIES.map(|(of_topic, of_broker, default)| {
+            number(topic, of_topic)
                 .or(number(&self.config, of_broker))
                 .unwrap_or(default)
         })

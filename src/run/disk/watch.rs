@@ -86,16 +86,17 @@ impl DiskWatch {
 
     /// What a follower has yet to fetch. It does so even after the load has stopped, or when it has
     /// restarted.
-    fn lag(&self, of: &Broker) -> u64 {
+    fn lag(&self, watched: &Broker) -> u64 {
         let longest = |replica| {
             self.brokers
                 .values()
                 .filter_map(|broker| broker.growth.get(replica))
                 .max()
         };
-        of.growth
+        watched
+            .growth
             .iter()
-            .map(|(replica, own)| longest(replica).unwrap_or(own) - own)
+            .map(|(replica, grown)| longest(replica).unwrap_or(grown) - grown)
             .sum()
     }
 

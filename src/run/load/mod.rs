@@ -146,7 +146,7 @@ impl Load<'_> {
             .iter()
             .flat_map(|workload| workload.awaited(now, ending))
             .collect();
-        let Some(until) = awaited.iter().map(|one| one.until).max() else {
+        let Some(until) = awaited.iter().map(|workload| workload.until).max() else {
             for workload in self.workloads {
                 workload.conclude(now, ending);
             }
@@ -156,7 +156,7 @@ impl Load<'_> {
         if now > ending.planned && announced_until.is_none_or(|announced| announced < now) {
             let names: Vec<String> = awaited
                 .iter()
-                .map(|one| format!("`{}`", one.name))
+                .map(|workload| format!("`{}`", workload.name))
                 .collect();
             self.screen.note(
                 Tone::Plain,

@@ -166,22 +166,22 @@ mod tests {
     #[test]
     fn each_broker_needs_its_own_url_and_no_error_shows_a_secret() {
         let brokers = [1, 2].map(|id| (BrokerId(id), HostPort::new(&format!("b{id}"), 9092)));
-        let of = |argument: &str| {
+        let endpoints = |argument: &str| {
             MetricsEndpoints::of(&[argument.to_owned()], &brokers)
                 .map(|all| crate::digits::joined(all.0.values(), " "))
         };
         assert_eq!(
-            of("http://{host}:940{id}/metrics").unwrap(),
+            endpoints("http://{host}:940{id}/metrics").unwrap(),
             "http://b1:9401/metrics http://b2:9402/metrics"
         );
-        assert_eq!(of("2=https://x/m?a=b").unwrap(), "https://x/m?a=b");
+        assert_eq!(endpoints("2=https://x/m?a=b").unwrap(), "https://x/m?a=b");
         for argument in [
             "http://x/?hunter2",
             "3=http://x/?hunter2",
             "hunter2:9404",
             "http://u:hunter2@{host}/",
         ] {
-            assert!(!of(argument).unwrap_err().contains("hunter2"));
+            assert!(!endpoints(argument).unwrap_err().contains("hunter2"));
         }
     }
 }

@@ -219,7 +219,7 @@ async fn an_idle_client_times_out_while_others_are_served() {
     across_deadline(LIMITS, before, |_, mut both| {
         assert!(
             both.iter_mut()
-                .all(|one| rest(one).starts_with("HTTP/1.1 408 "))
+                .all(|stream| rest(stream).starts_with("HTTP/1.1 408 "))
         );
     })
     .await;

@@ -200,12 +200,12 @@ pub(super) fn ends_are_valid(
             "use one step per source node; `to = \"all\"` selects every other node",
         );
     }
-    if let (Target::Node(one), Target::Node(other)) = (from, to)
-        && one == other
+    if let (Target::Node(first), Target::Node(other)) = (from, to)
+        && first == other
     {
         return reject(
             "to",
-            &format!("node {one} has no link to itself"),
+            &format!("node {first} has no link to itself"),
             "use another node ID, or \"all\" for every other node",
         );
     }

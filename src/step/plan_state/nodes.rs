@@ -98,7 +98,7 @@ pub(crate) struct NoEffect {
 
 impl NodeStates {
     pub(crate) fn new(layout: Option<Layout>) -> Self {
-        let ids = |of: fn(Layout) -> Vec<BrokerId>| layout.map(of).unwrap_or_default();
+        let ids = |select: fn(Layout) -> Vec<BrokerId>| layout.map(select).unwrap_or_default();
         Self::of(ids(Layout::brokers), ids(Layout::controllers))
     }
 

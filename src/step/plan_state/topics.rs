@@ -298,11 +298,11 @@ fn check_min_in_sync(
     plan_state: &PlanState<'_>,
 ) {
     let replicas = replication.count();
-    let own = config
+    let min_isr_property = config
         .iter()
         .find(|property| property.key == "min.insync.replicas")
         .cloned();
-    let (min_isr, span) = match own {
+    let (min_isr, span) = match min_isr_property {
         Some(property) => match property.value.trim().parse::<u64>() {
             Ok(min_isr) if min_isr > 0 => (Some(min_isr), property.value_span),
             _ => {

@@ -331,18 +331,18 @@ impl Cluster {
 
     fn log_dirs(&self, broker: i32) -> DescribeLogDirsResponse {
         let topic = |(name, partitions): (&String, &Vec<Partition>)| {
-            let own = partitions
+            let replicas = partitions
                 .iter()
                 .zip(0..)
                 .filter(|(partition, _)| partition.replicas.contains(&broker));
-            let own = own.map(|(of, index)| {
+            let replicas = replicas.map(|(partition, index)| {
                 DescribeLogDirsPartition::default()
                     .with_partition_index(index)
-                    .with_partition_size(of.bytes)
+                    .with_partition_size(partition.bytes)
             });
             DescribeLogDirsTopic::default()
                 .with_name(TopicName(text(name)))
-                .with_partitions(own.collect())
+                .with_partitions(replicas.collect())
         };
         let topics = Vec::from_iter(self.topics.iter().map(topic));
         let used: i64 = topics

@@ -226,12 +226,17 @@ fn records_that_expire_in_a_client_that_retries_are_no_bug() {
 fn the_errors_of_a_log_have_their_count() {
     // The program has logged one line for each of the 75 records that it gave up.
     let run = judged("dropped-sends");
-    let own = app(&run, "svc")["logged"]
+    let logged = app(&run, "svc")["logged"]
         .as_array()
         .unwrap()
         .iter()
-        .filter(|of| of["message"].as_str().unwrap().contains("not published"));
-    assert_eq!(own.map(|of| of["count"].as_u64().unwrap()).sum::<u64>(), 75);
+        .filter(|lines| lines["message"].as_str().unwrap().contains("not published"));
+    assert_eq!(
+        logged
+            .map(|lines| lines["count"].as_u64().unwrap())
+            .sum::<u64>(),
+        75
+    );
 }
 
 #[test]

@@ -100,8 +100,8 @@ fn each_outage_is_within_one_commit_interval_of_the_gap_in_the_outputs() {
                     .map(|pair| pair[1].min(until) - pair[0].max(from))
                     .fold(0, i64::max)
             };
-            let mut compare = |of: &Value, gap_ms: i64| {
-                let outage_ms = of["longest_outage_ms"].as_i64().unwrap();
+            let mut compare = |outage: &Value, gap_ms: i64| {
+                let outage_ms = outage["longest_outage_ms"].as_i64().unwrap();
                 if (outage_ms - gap_ms).abs() > interval_ms {
                     misses.push(format!(
                         "{case}, {name}: an outage of {outage_ms} ms, and a gap of {gap_ms} ms"
@@ -124,12 +124,12 @@ fn each_outage_is_within_one_commit_interval_of_the_gap_in_the_outputs() {
                         .unwrap_or(impacts.len());
                     compare(impact, gap_ms(start_ms(at), start_ms(next)));
                 }
-                let own = incidents[at]["clients"]
+                let app_clients = incidents[at]["clients"]
                     .as_array()
                     .unwrap()
                     .iter()
                     .filter(|client| client["name"] == *name);
-                for change in own.flat_map(|client| client["changes"].as_array().unwrap()) {
+                for change in app_clients.flat_map(|client| client["changes"].as_array().unwrap()) {
                     let is_everywhere = change["nodes"].as_array().unwrap().is_empty();
                     if change["kind"] == "stopped"
                         && is_everywhere

@@ -113,7 +113,7 @@ fn blinded(text: &str, is_permanent: bool) -> String {
             event["plan_text"] = json!(plan);
         }
         if let Some(step) = event["step"].as_u64() {
-            let Some(index) = kept.iter().position(|one| *one == step) else {
+            let Some(index) = kept.iter().position(|kept_step| *kept_step == step) else {
                 continue;
             };
             blind_step(&mut event, index);
@@ -192,7 +192,7 @@ fn grade_cell(cell: &Cell, client: &str, run: &Value) -> (bool, String) {
     };
     let cause = text(&entry["cause"]);
     let first = &entry["changes"][0];
-    let has_cause = cell.causes.iter().any(|one| one == cause)
+    let has_cause = cell.causes.iter().any(|allowed| allowed == cause)
         && cell.node.is_none_or(|node| entry["node"] == node);
     let is_true = cause == "unknown"
         || cell
@@ -288,7 +288,7 @@ fn is_partition_right(statement: &str, condition: &Condition) -> bool {
         .as_array()
         .unwrap()
         .iter()
-        .find(|one| one["name"].as_str() == Some(topic))
+        .find(|table| table["name"].as_str() == Some(topic))
         .unwrap();
     let replicas = topic["assignment"][partition.parse::<usize>().unwrap()]
         .as_array()

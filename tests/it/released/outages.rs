@@ -56,7 +56,7 @@ fn the_outage_of_a_crashed_application_stays_open_and_belongs_to_no_later_step()
             .as_array()
             .unwrap()
             .iter()
-            .rfind(|one| one["name"].as_str().unwrap().starts_with(action))
+            .rfind(|incident| incident["name"].as_str().unwrap().starts_with(action))
     };
     let pause = of_step("pause").unwrap();
     let dropped = of_step("protocol streamz-batched").unwrap();

@@ -141,7 +141,7 @@ impl Differences {
         // The reports of one run share many lines.
         if self
             .of_run
-            .insert(line.replace(|one: char| !one.is_alphanumeric(), ""))
+            .insert(line.replace(|character: char| !character.is_alphanumeric(), ""))
         {
             self.lines.push(line);
         }
@@ -253,10 +253,10 @@ impl Differences {
                         .lines()
                         .map(|line| Vec::from_iter(line.split_whitespace())),
                 );
-                let own = text
+                let missing = text
                     .lines()
                     .filter(|line| !other.contains(&Vec::from_iter(line.split_whitespace())));
-                for line in own {
+                for line in missing {
                     self.add(name, format!("{sign} {line}"));
                 }
             }

@@ -108,11 +108,11 @@ impl Cluster {
     /// Brokers 3 to 5 join, and take over the replicas of the run's topics.
     pub(super) fn move_to_new_brokers(&mut self) {
         self.live = 0..6;
-        let own = self
+        let run_topics = self
             .topics
             .iter_mut()
             .filter(|(name, _)| name.starts_with("chaos-"));
-        for partition in own.flat_map(|(_, topic)| &mut topic.partitions) {
+        for partition in run_topics.flat_map(|(_, topic)| &mut topic.partitions) {
             for replica in &mut partition.replicas {
                 *replica += 3;
             }

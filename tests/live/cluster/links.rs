@@ -70,16 +70,16 @@ async fn a_broker_cut_off_from_the_controller_serves_stale_metadata(
     })
     .await;
     assert_ne!(leader(&of_other), Some(LEADER), "others have it fenced");
-    let own = admin
+    let leader_view = admin
         .metadata_of(&listener(cluster.nodes(), LEADER), Some(&orders))
         .await
         .unwrap();
     assert_eq!(
-        (own.brokers.len(), leader(&own)),
+        (leader_view.brokers.len(), leader(&leader_view)),
         (2, Some(LEADER)),
         "it has heard nothing"
     );
-    assert!(own.topics[0].partitions[0].is_full());
+    assert!(leader_view.topics[0].partitions[0].is_full());
 
     cluster.restore_links(LEADER, &[CONTROLLER]).await.unwrap();
     cluster.restore_links(LEADER, &[CONTROLLER]).await.unwrap();

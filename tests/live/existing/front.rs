@@ -54,8 +54,8 @@ pub(crate) struct FrontProxy {
 }
 
 impl FrontProxy {
-    pub(crate) fn start(own: &HostPort, broker: HostPort) -> Self {
-        let listener = TcpListener::bind(own.to_string()).unwrap();
+    pub(crate) fn start(address: &HostPort, broker: HostPort) -> Self {
+        let listener = TcpListener::bind(address.to_string()).unwrap();
         listener.set_nonblocking(true).unwrap();
         let listener = tokio::net::TcpListener::from_std(listener).unwrap();
         let (service, current) = watch::channel(Service::default());

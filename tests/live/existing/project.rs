@@ -325,7 +325,7 @@ impl Project {
             .into_iter()
             .find(|image| !docker(&["images", "--quiet", image]).is_empty())
             .unwrap();
-        let own = [
+        let run_options = [
             "run",
             "--detach",
             "--network=host",
@@ -344,7 +344,8 @@ impl Project {
             ]
         });
         docker(
-            &own.into_iter()
+            &run_options
+                .into_iter()
                 .chain(
                     labels
                         .iter()
@@ -402,10 +403,12 @@ impl Project {
     /// `chaos` in the project's folder. `arguments` are split at spaces, and the cluster's options
     /// are added to them.
     pub(crate) fn chaos(&self, arguments: &str) -> Command {
-        let (own, application) = arguments
+        let (options, application) = arguments
             .split_once(" -- ")
-            .map_or((arguments, None), |(own, command)| (own, Some(command)));
-        let mut command = chaos(&own.split(' ').collect::<Vec<_>>());
+            .map_or((arguments, None), |(options, command)| {
+                (options, Some(command))
+            });
+        let mut command = chaos(&options.split(' ').collect::<Vec<_>>());
         command.args([
             "--bootstrap",
             &self.all(self.bootstrap),
@@ -459,14 +462,15 @@ impl Project {
                 .into_iter()
                 .filter(|topic| !topic.is_internal);
             state.extend(topics.map(|topic| format!("topic {} {:?}", topic.name, topic.id)));
-            let own = admin
+            let overrides = admin
                 .configs_of(&listener, &resource, None)
                 .await
                 .unwrap()
                 .into_iter()
                 .filter(|(_, property)| property.is_own);
             state.extend(
-                own.map(|(name, property)| format!("broker {node} {name}={:?}", property.value)),
+                overrides
+                    .map(|(name, property)| format!("broker {node} {name}={:?}", property.value)),
             );
             let mut rpc = Rpc::connect(
                 &listener,

@@ -87,10 +87,10 @@ async fn a_compose_service_is_killed_and_removed_and_the_users_volume_stays() {
         json!([137, "PASS", flow["inputs"]]),
         "{flow}"
     );
-    let own = format!("name={}", run["run_id"].as_str().unwrap());
+    let filter = format!("name={}", run["run_id"].as_str().unwrap());
     for kind in [&["ps", "--all"][..], &["network", "ls"], &["volume", "ls"]] {
         assert_eq!(
-            docker(&[kind, &["--quiet", "--filter", &own]].concat()),
+            docker(&[kind, &["--quiet", "--filter", &filter]].concat()),
             "",
             "{kind:?}"
         );
@@ -159,8 +159,8 @@ impl Drop for OwnProject {
 #[tokio::test]
 async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     let _turn = support::turn(3).await;
-    let own = OwnProject(tempfile::tempdir().unwrap());
-    let file = |name: &str| own.0.path().join(name);
+    let project = OwnProject(tempfile::tempdir().unwrap());
+    let file = |name: &str| project.0.path().join(name);
     let plan = |more: &str| {
         let text = format!(
             "name = 'ordinary'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = \
@@ -180,7 +180,7 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     let assert_refused = |expected: &str| {
         for mode in ["--dry-run", "--allow-exec"] {
             let refused = chaos(&["run", "plan.toml", mode])
-                .current_dir(&own.0)
+                .current_dir(&project.0)
                 .output()
                 .unwrap();
             assert!(
@@ -192,7 +192,7 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     };
     assert_refused("add `private-mounts = [\"./data\"]`");
     assert!(!file("data").exists());
-    assert!(own.compose(&["up", "--detach", "db"]));
+    assert!(project.compose(&["up", "--detach", "db"]));
     assert_refused("which the running container chaos-test-db uses");
 
     plan(", private-mounts = ['./data']");

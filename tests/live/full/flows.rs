@@ -183,8 +183,8 @@ async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() 
                 .as_array()
                 .unwrap()
                 .iter()
-                .filter(|of| of["kind"] == "missing")
-                .map(|of| &of["examples"][0]["id"])
+                .filter(|finding| finding["kind"] == "missing")
+                .map(|finding| &finding["examples"][0]["id"])
             {
                 assert!(
                     got.contains(example.as_str().unwrap())
@@ -219,28 +219,28 @@ async fn the_examples_keep_their_flows() {
 async fn the_tutorial_finds_a_loss_and_fixes_it() {
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
-    let own = folder.path().join("sqlite");
-    fs::create_dir(&own).unwrap();
+    let sqlite = folder.path().join("sqlite");
+    fs::create_dir(&sqlite).unwrap();
     for name in ["out", "order.json"] {
         std::os::unix::fs::symlink(path(&format!("examples/{name}")), folder.path().join(name))
             .unwrap();
     }
-    fs::copy(path("examples/sqlite/plan.toml"), own.join("plan.toml")).unwrap();
+    fs::copy(path("examples/sqlite/plan.toml"), sqlite.join("plan.toml")).unwrap();
     for (value, verdict) in [("True", "FAIL"), ("False", "PASS")] {
         let program = fs::read_to_string(path("examples/sqlite/store.py")).unwrap();
         fs::write(
-            own.join("store.py"),
+            sqlite.join("store.py"),
             program.replace(
                 "\"enable.auto.commit\": True",
                 &format!("\"enable.auto.commit\": {value}"),
             ),
         )
         .unwrap();
-        let run = run_once(&own.join("plan.toml"), &["--allow-exec"])
+        let run = run_once(&sqlite.join("plan.toml"), &["--allow-exec"])
             .run
             .clone();
         let rows = Command::new("sqlite3")
-            .arg(own.join("shop.db"))
+            .arg(sqlite.join("shop.db"))
             .arg("SELECT count(*) FROM orders")
             .output()
             .unwrap()

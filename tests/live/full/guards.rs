@@ -278,8 +278,8 @@ async fn a_container_is_reached_only_in_the_runs_own_project_and_is_watched_ther
     // On a cluster that `chaos` starts, `docker run` works, and leaves no container.
     let seconds = unique_seconds();
     let image = "--network=host --entrypoint=sh chaos-java-client:4.3.0 -c";
-    let own = "name = 'p'\ncluster.nodes = 1\nphases = { warmup = '0s', steady = '10m' }";
-    project.write("plan.toml", own);
+    let long_plan = "name = 'p'\ncluster.nodes = 1\nphases = { warmup = '0s', steady = '10m' }";
+    project.write("plan.toml", long_plan);
     let mut command = chaos(&["run", "plan.toml", "--", "docker", "run"]);
     command
         .args(image.split(' '))

@@ -129,7 +129,7 @@ async fn a_hunt_is_interrupted_and_resumed_and_its_plan_reproduces_a_planted_bug
             .as_array()
             .unwrap()
             .iter()
-            .find(|one| one["symptom"] == "broken_guarantee")
+            .find(|finding| finding["symptom"] == "broken_guarantee")
             .cloned()
     };
     while planted().is_none() {

@@ -305,11 +305,11 @@ async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker(
 #[tokio::test(flavor = "multi_thread")]
 async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let _turn = support::turn(2).await;
-    let (own, other) = tokio::join!(Project::start(1), Project::start(1));
+    let (named, other) = tokio::join!(Project::start(1), Project::start(1));
     let settled = async |project: &Project| {
         support::eventually(async || project.state().await, |state| state.len() == 2).await
     };
-    let own_before = settled(&own).await;
+    let own_before = settled(&named).await;
     let other_before = settled(&other).await;
     let starts = other.starts();
     let actions = [
@@ -317,16 +317,16 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
         "kill = { broker = 0 }",
         "wait = { for = '10m' }",
     ];
-    own.write("kill.toml", &plan(&steps(&actions)));
+    named.write("kill.toml", &plan(&steps(&actions)));
     let command = |arguments: &str| format!("['docker', {arguments}, '{}'", other.container(0));
     let kill = command("'kill'");
     let start = command("'start'");
     let shell = command("'exec', '-i'");
-    own.write(
+    named.write(
         "commands.toml",
         &format!("[[node]]\nid = 0\nkill = {kill}]\nstart = {start}]\nshell = {shell}, 'sh']\n"),
     );
-    own.write(
+    named.write(
         "container.toml",
         &format!("[[node]]\nid = 0\ncontainer = '{}'\n", other.container(0)),
     );
@@ -335,37 +335,41 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
         "--node-map container.toml",
         "--node-map commands.toml --allow-exec",
     ] {
-        own.assert_run_rejected(
+        named.assert_run_rejected(
             &format!("run kill.toml --allow-faults {mapping}"),
             2,
             "belongs to another cluster with the same ID",
         );
     }
-    own.assert_state(&own_before).await;
+    named.assert_state(&own_before).await;
 
-    let run = format!("run kill.toml --allow-faults --compose {}", own.name);
+    let run = format!("run kill.toml --allow-faults --compose {}", named.name);
     let mapped = format!(
         "node 0 ({}): the container {}",
-        own.listener(0, "CLIENT"),
-        own.container(0)
+        named.listener(0, "CLIENT"),
+        named.container(0)
     );
-    assert!(text(&own.chaos(&format!("{run} --dry-run")).output().unwrap()).contains(&mapped));
-    let mut killed = own.spawn(&run);
+    assert!(text(&named.chaos(&format!("{run} --dry-run")).output().unwrap()).contains(&mapped));
+    let mut killed = named.spawn(&run);
     killed.wait_for(&mapped);
     killed.wait_for("exit code 137");
     killed.signal("KILL");
     killed.end();
     let cleaned = other
         .chaos("clean")
-        .env("XDG_STATE_HOME", own.folder.path())
+        .env("XDG_STATE_HOME", named.folder.path())
         .output()
         .unwrap();
     assert_eq!(
-        (text(&cleaned).trim(), own.starts().contains("exited")),
+        (text(&cleaned).trim(), named.starts().contains("exited")),
         ("nothing to clean", true)
     );
-    assert!(own.clean().contains("restoring the properties of broker 0"));
-    own.assert_state(&own_before).await;
+    assert!(
+        named
+            .clean()
+            .contains("restoring the properties of broker 0")
+    );
+    named.assert_state(&own_before).await;
     other.assert_state(&other_before).await;
     assert_eq!(other.starts(), starts);
 }
@@ -482,10 +486,10 @@ async fn clean_restores_the_cluster_after_a_kill_at_any_moment() {
     ];
     let _turn = support::turn(3).await;
     let project = Project::start(3).await;
-    let own = change(&[("num.io.threads", "5")]);
+    let user_change = change(&[("num.io.threads", "5")]);
     project
         .admin()
-        .alter_broker_configs(BrokerId(1), &project.listener(1, "OPEN"), &own)
+        .alter_broker_configs(BrokerId(1), &project.listener(1, "OPEN"), &user_change)
         .await
         .unwrap();
     let before =

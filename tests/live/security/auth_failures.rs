@@ -64,9 +64,9 @@ pub(super) async fn assert_certificate_errors(secured: &SecuredCluster) {
         ),
         "{without}"
     );
-    let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let certified = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let stranger = TlsSettings {
-        authorities: own.cert.pem(),
+        authorities: certified.cert.pem(),
         ..valid.clone()
     };
     assert!(
@@ -75,8 +75,8 @@ pub(super) async fn assert_certificate_errors(secured: &SecuredCluster) {
             .ends_with("is not signed by a trusted CA")
     );
     let unknown = ClientCertificate {
-        chain: own.cert.pem(),
-        key: Secret::new(own.signing_key.serialize_pem()),
+        chain: certified.cert.pem(),
+        key: Secret::new(certified.signing_key.serialize_pem()),
     };
     let unknown = admin_error(
         &security(&TlsSettings {
@@ -143,10 +143,10 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
             .await
             .ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN")
     );
-    let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let certified = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let in_tls = Security::new(
         Some(&TlsSettings {
-            authorities: own.cert.pem(),
+            authorities: certified.cert.pem(),
             client: None,
             verifies_host: true,
         }),

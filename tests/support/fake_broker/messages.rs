@@ -47,8 +47,8 @@ impl Call {
     }
 }
 
-pub(crate) fn text(of: &str) -> StrBytes {
-    StrBytes::from_string(of.to_owned())
+pub(crate) fn text(value: &str) -> StrBytes {
+    StrBytes::from_string(value.to_owned())
 }
 
 /// Each API with its lowest and highest version.

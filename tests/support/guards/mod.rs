@@ -205,7 +205,7 @@ pub(crate) fn write_plans(folder: &Path) {
         format!("name = 'p'\nphases = {{ warmup = '0s', steady = '{steady}', recovery = '0s' }}\n")
     };
     let expect = "[[expect]]\nmetric = 'records.failed'\nis = '== 0'\n";
-    let own = |steady, step: &str| {
+    let plan_with = |steady, step: &str| {
         let load = "[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = \
                     'g'\ntopics = ['t']\nrate = '20/s'\n";
         let step = if step.is_empty() {
@@ -220,21 +220,21 @@ pub(crate) fn write_plans(folder: &Path) {
     let write = "[[producers]]\nname = 'g'\nexisting-topics = ['orders']\nrate = \
                  '100/s'\nrecord.size = '100 kB'\n";
     for (name, text) in [
-        ("load", own("1m", "")),
+        ("load", plan_with("1m", "")),
         (
             "grow",
-            own("1m", "add-partitions = { topic = 't', to = 3 }"),
+            plan_with("1m", "add-partitions = { topic = 't', to = 3 }"),
         ),
-        ("config", own("1m", &config(20_000))),
+        ("config", plan_with("1m", &config(20_000))),
         (
             "other",
-            own("1s", &config(30_000))
+            plan_with("1s", &config(30_000))
                 .replace("'t'", "'other'")
                 .replace("recovery = '0s'", "recovery = '30m'"),
         ),
         (
             "restart",
-            own("1s", "restart = { broker = 0, how = 'stop', down = '5m' }"),
+            plan_with("1s", "restart = { broker = 0, how = 'stop', down = '5m' }"),
         ),
         (
             "write",
@@ -445,7 +445,7 @@ impl Cluster<'_> {
                 >= 2
         })
         .await;
-        all.sort_by_cached_key(|one| one.output().contains("holds the lease"));
+        all.sort_by_cached_key(|command| command.output().contains("holds the lease"));
         for refused in &mut all[1..] {
             refused.assert_end(Some(3), "holds the lease").await;
         }

@@ -41,18 +41,18 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
 
 fn cells(row: &Row) -> Vec<String> {
     let text = |value: Option<f64>| value.map_or_else(|| "unknown".to_owned(), three_digits);
-    let of = |count: Option<u64>, unit: f64| text(count.map(|count| count as f64 / unit));
+    let scaled = |count: Option<u64>, unit: f64| text(count.map(|count| count as f64 / unit));
     vec![
         row.engine.clone(),
         three_digits(f64::from(row.producers)),
         row.memory_bytes_per_producer
             .map_or_else(|| "-".to_owned(), |bytes| three_digits(bytes / KIB)),
-        of(row.memory_bytes_max, KIB * KIB),
+        scaled(row.memory_bytes_max, KIB * KIB),
         row.threads_max
             .map_or_else(|| "unknown".to_owned(), |threads| threads.to_string()),
         text(row.cpu_percent),
-        of(row.lateness_p50_us, 1e3),
-        of(row.lateness_p99_us, 1e3),
+        scaled(row.lateness_p50_us, 1e3),
+        scaled(row.lateness_p99_us, 1e3),
         row.records_not_ok
             .map_or_else(|| "unknown".to_owned(), |records| records.to_string()),
     ]

@@ -168,7 +168,7 @@ fn main_ratios(measured: &[Row]) -> Vec<Ratio> {
         };
         let measured = Spread::of(
             measured
-                .chunk_by(|one, other| one.round == other.round)
+                .chunk_by(|previous, other| previous.round == other.round)
                 .filter_map(of_round),
         );
         Ratio {

@@ -109,17 +109,17 @@ pub(super) fn table<'a>(ratios: impl Iterator<Item = &'a Ratio>) -> String {
 
 #[test]
 fn one_lost_round_makes_a_tie_and_so_do_five_rounds() {
-    let of = |ratios: &[f64], is_cpu_time| {
+    let outcome_of = |ratios: &[f64], is_cpu_time| {
         outcome(Spread::of(ratios.iter().copied()).unwrap(), is_cpu_time).text()
     };
     assert_eq!(
-        [of(&[1.1; 6], false), of(&[1.1; 6], true)],
+        [outcome_of(&[1.1; 6], false), outcome_of(&[1.1; 6], true)],
         ["ahead", "behind"]
     );
     assert_eq!(
         [
-            of(&[0.9, 2.0, 2.0, 2.0, 2.0, 2.0], false),
-            of(&[2.0; 5], false)
+            outcome_of(&[0.9, 2.0, 2.0, 2.0, 2.0, 2.0], false),
+            outcome_of(&[2.0; 5], false)
         ],
         ["a tie"; 2]
     );

@@ -41,13 +41,13 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         table(&columns, &measured.iter().map(cells).collect::<Vec<_>>())
     };
 
-    let of = |case, metric: fn(&Row) -> Option<f64>| {
+    let spread = |case, metric: fn(&Row) -> Option<f64>| {
         measured
             .iter()
             .find(|row| row.case == case)
             .and_then(metric)
     };
-    if let Some(delay) = of(Case::Replay, DELAY) {
+    if let Some(delay) = spread(Case::Replay, DELAY) {
         body += &format!(
             "The coordinator read each worker's events with a delay of at most {} s.\n\n",
             three_digits(delay)

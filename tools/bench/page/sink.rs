@@ -81,7 +81,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         let worst = cases
             .iter()
             .copied()
-            .min_by(|one, other| median(one).total_cmp(&median(other)))
+            .min_by(|first, other| median(first).total_cmp(&median(other)))
             .unwrap_or(cases[0]);
         Ratio {
             what: format!("one core, {}", worst.title()),

@@ -197,7 +197,7 @@ pub(super) fn reply(call: &Call, metadata: &MetadataResponse) -> anyhow::Result<
                 .request::<SyncGroupRequest>()
                 .assignments
                 .pop()
-                .map_or_else(Bytes::new, |own| own.assignment);
+                .map_or_else(Bytes::new, |member| member.assignment);
             call.reply(&SyncGroupResponse::default().with_assignment(assignment))
         }
         ApiKey::OffsetFetch => {

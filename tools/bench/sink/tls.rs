@@ -16,19 +16,19 @@ const CERTIFICATE: &str = "sink.pem";
 /// Writes a new certificate for the clients. The sink has one cipher suite, so that all of them use
 /// the same.
 pub(super) fn acceptor(files: &Path) -> anyhow::Result<TlsAcceptor> {
-    let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
-    std::fs::write(files.join(CERTIFICATE), own.cert.pem())?;
+    let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+    std::fs::write(files.join(CERTIFICATE), certified.cert.pem())?;
     let provider = CryptoProvider {
         cipher_suites: vec![ring::cipher_suite::TLS13_AES_256_GCM_SHA384],
         ..ring::default_provider()
     };
     let builder = ServerConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&version::TLS13])?;
-    let key = PrivatePkcs8KeyDer::from(own.signing_key.serialize_der());
+    let key = PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der());
     Ok(Arc::new(
         builder
             .with_no_client_auth()
-            .with_single_cert(vec![own.cert.der().clone()], key.into())?,
+            .with_single_cert(vec![certified.cert.der().clone()], key.into())?,
     )
     .into())
 }

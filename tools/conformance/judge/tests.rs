@@ -297,18 +297,18 @@ fn counts_agree_up_to_requests_that_were_cut_off() {
         (false, "5", "6", "unknown", Some(false)),
         (true, "5", "unknown", "unknown", None),
     ];
-    for (takes_nodes_down, brokers, own, cut_off, expected) in table {
+    for (takes_nodes_down, brokers, own_requests, cut_off, expected) in table {
         let mut store = Store::default();
         let metrics = [
             metric_row(1, NATIVE, Metric::MetadataRequests, brokers),
-            metric_row(1, NATIVE, Metric::MetadataRequestsOwn, own),
+            metric_row(1, NATIVE, Metric::MetadataRequestsOwn, own_requests),
             metric_row(1, NATIVE, Metric::MetadataRequestsCutOff, cut_off),
         ];
         store.put(run(1, "", takes_nodes_down), metrics.to_vec());
         assert_eq!(
             counts(&store)[0].agree,
             expected,
-            "{takes_nodes_down} {brokers} {own} {cut_off}"
+            "{takes_nodes_down} {brokers} {own_requests} {cut_off}"
         );
     }
 }

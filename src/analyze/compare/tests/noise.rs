@@ -58,8 +58,8 @@ impl Random {
     pub(super) fn value(&mut self, noise: Noise) -> f64 {
         match noise {
             Noise::Normal(mean, deviation) => mean + deviation * self.normal(),
-            Noise::TwoModes(one, other, share) => {
-                let mode = if self.uniform() < share { other } else { one };
+            Noise::TwoModes(first, other, share) => {
+                let mode = if self.uniform() < share { other } else { first };
                 (mode + 40.0 * self.normal()).round()
             }
             Noise::Poisson(mean) => {

@@ -325,13 +325,14 @@ fn fewer_than_two_variants_give_no_differences_and_no_error() {
             && none.best_verdict() == Verdict::Unknown,
         "{none:?}"
     );
-    let one = compare(
+    let single = compare(
         &[variant("5s", runs(1, &[1.0, 2.0, 3.0]))],
         Options::default(),
     );
     assert!(
-        one.metrics[0].differences.is_empty() && one.metrics[0].variants[0].median == Some(2.0),
-        "{one:?}"
+        single.metrics[0].differences.is_empty()
+            && single.metrics[0].variants[0].median == Some(2.0),
+        "{single:?}"
     );
 }
 
@@ -563,8 +564,8 @@ fn latencies_of_a_variant_are_the_median_over_its_runs() {
 #[test]
 fn the_same_runs_give_the_same_findings() {
     let variants = variants(&realistic_metrics(), 12, Order::Rounds, 0.0, 3);
-    let [one, other] = [(), ()].map(|()| compare(&variants, QUICK));
-    assert_eq!(one, other);
+    let [first, other] = [(), ()].map(|()| compare(&variants, QUICK));
+    assert_eq!(first, other);
 }
 
 #[test]

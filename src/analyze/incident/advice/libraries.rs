@@ -134,7 +134,10 @@ impl LibraryFix {
     /// The text to type, with this time.
     pub(super) fn lines(&self, time_ms: i64) -> Vec<String> {
         let time_ms = time_ms.max(self.least_ms);
-        let lines = self.settings.iter().filter_map(|one| one.line.as_ref());
+        let lines = self
+            .settings
+            .iter()
+            .filter_map(|setting| setting.line.as_ref());
         lines
             .map(|line| {
                 line.replace("<ms>", &time_ms.to_string())
@@ -145,7 +148,10 @@ impl LibraryFix {
     }
 
     pub(super) fn removed(&self) -> Vec<String> {
-        let removed = self.settings.iter().filter_map(|one| one.remove.clone());
+        let removed = self
+            .settings
+            .iter()
+            .filter_map(|setting| setting.remove.clone());
         removed.collect()
     }
 }

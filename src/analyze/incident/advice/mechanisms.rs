@@ -152,9 +152,9 @@ impl ClientCause {
         let has_waited_for_refresh = if case.has_resumed {
             responses.any(|seen| (late_ms..=case.during_us.end / 1_000).contains(&seen.at_ms))
         } else if Library::of_app(app).is_some_and(|library| library.only_watch_finds_partitions) {
-            let refreshing = app.seconds.iter().filter(|one| {
-                one.counts.metadata_requests > 0
-                    && case.during_us.contains(&(one.second * SECOND_US))
+            let refreshing = app.seconds.iter().filter(|second| {
+                second.counts.metadata_requests > 0
+                    && case.during_us.contains(&(second.second * SECOND_US))
             });
             refreshing.count() as i64 * (REFRESH_MS + DISCOVERY_MS) < case.cause_ms
         } else {
@@ -234,9 +234,9 @@ fn overlaps(during_ms: &Range<i64>, periods_ms: &[Range<i64>]) -> bool {
 }
 
 fn has_reported_failures(app: &App, periods_ms: &[Range<i64>]) -> bool {
-    app.seconds.iter().any(|one| {
-        let during_ms = one.second * 1_000..(one.second + 1) * 1_000;
-        one.counts.reported_failed > 0 && overlaps(&during_ms, periods_ms)
+    app.seconds.iter().any(|second| {
+        let during_ms = second.second * 1_000..(second.second + 1) * 1_000;
+        second.counts.reported_failed > 0 && overlaps(&during_ms, periods_ms)
     })
 }
 

@@ -20,7 +20,7 @@ const FLUSH_INTERVAL_SECONDS: f64 = 0.1;
 /// The broker with the highest value, that value, and the highest of the others, if it stands out.
 fn outlier(values: impl Iterator<Item = (BrokerId, f64)>) -> Option<(BrokerId, f64, f64)> {
     let mut values = Vec::from_iter(values);
-    values.order_by(|one, other| other.1.total_cmp(&one.1));
+    values.order_by(|first, other| other.1.total_cmp(&first.1));
     let [(node, highest), (_, next), ..] = values[..] else {
         return None;
     };
@@ -44,7 +44,7 @@ impl Evidence<'_> {
             Some(from_to(path, cpus, 4.0 * **cpus))
         };
         let mut changes = Vec::from_iter(exhausted.iter().filter_map(raised));
-        changes.dedup_by(|one, other| one.0 == other.0);
+        changes.dedup_by(|first, other| first.0 == other.0);
         let evidence = format!("it used {cores:.2} cores, and its limit is {cpus}");
         let texts = [
             "Give it more CPU time.",
@@ -91,17 +91,18 @@ impl Evidence<'_> {
 
     pub(super) fn recompression(&self) -> Option<Limit> {
         const NAME: &str = "compression.type";
-        let own = if self.group.compresses() {
+        let client_codec = if self.group.compresses() {
             [NAME, "compression.codec"]
                 .iter()
                 .find_map(|name| self.group.config.get(*name))
         } else {
             None
         };
-        let own = own.map_or("uncompressed", String::as_str);
-        let (brokers, codec) = self.costly(NAME, |codec| codec != "producer" && codec != own)?;
+        let client_codec = client_codec.map_or("uncompressed", String::as_str);
+        let (brokers, codec) =
+            self.costly(NAME, |codec| codec != "producer" && codec != client_codec)?;
         let evidence = format!(
-            "{NAME} is {codec} on {}, and the producers' batches are {own}",
+            "{NAME} is {codec} on {}, and the producers' batches are {client_codec}",
             named("broker", &brokers)
         );
         Some(

@@ -30,10 +30,10 @@ impl BrokerUse {
     ) -> Option<Self> {
         let seconds = Some((until_us - from_us) as f64 / 1e6).filter(|seconds| *seconds > 0.0)?;
         // A counter that has fallen belongs to a restarted broker.
-        let gain = |of: &dyn Fn(&BrokerMetrics) -> Option<f64>| {
-            Some(of(last)? - of(first)?).filter(|gain| *gain >= 0.0)
+        let gain = |field: &dyn Fn(&BrokerMetrics) -> Option<f64>| {
+            Some(field(last)? - field(first)?).filter(|gain| *gain >= 0.0)
         };
-        let share = |of: fn(&BrokerMetrics) -> Option<f64>| Some(gain(&of)? / seconds);
+        let share = |field: fn(&BrokerMetrics) -> Option<f64>| Some(gain(&field)? / seconds);
         let requests = gain(&|sample| sample.produce_requests).filter(|requests| *requests > 0.0);
         let total = |sample: &BrokerMetrics, part: usize| {
             Some(sample.mean_ms[part]? * sample.produce_requests?)
@@ -72,7 +72,7 @@ impl BrokerUse {
             .unwrap_or_default();
         let busiest = listeners
             .iter()
-            .max_by(|one, other| one.1.total_cmp(&other.1));
+            .max_by(|first, other| first.1.total_cmp(&other.1));
         // A combined node reports the controller's threads, which are exactly idle.
         let of_all_listeners = last
             .network_idle_share

@@ -197,7 +197,8 @@ impl Evidence<'_> {
     fn higher_rate(&self, action: &'static str, key: &str) -> Vec<Change> {
         let change = |(_, path, value): (_, String, &toml::Value)| {
             let rate = value.as_str()?.replace(' ', "");
-            let (count, unit) = rate.split_at(rate.find(|one: char| !one.is_ascii_digit())?);
+            let (count, unit) =
+                rate.split_at(rate.find(|character: char| !character.is_ascii_digit())?);
             Some(from_to(
                 path,
                 &rate,

@@ -117,7 +117,7 @@ impl Evidence<'_> {
             (
                 OF_BROKER,
                 self.property(OF_BROKER)
-                    .find(|(of, _)| *of == node)
+                    .find(|(broker, _)| *broker == node)
                     .and_then(|(_, size)| size.parse().ok()),
             ),
             (

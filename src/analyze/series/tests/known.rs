@@ -128,13 +128,16 @@ fn producers_that_never_reported_their_caches_are_counted() {
     ))
     .caches
     .unreported;
-    let of = |group: &str, clients, counts, leaders| UnreportedCaches {
+    let caches_of = |group: &str, clients, counts, leaders| UnreportedCaches {
         group: group.to_owned(),
         clients,
         counts,
         leaders,
     };
-    assert_eq!(unreported, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
+    assert_eq!(
+        unreported,
+        [caches_of("steady", 3, 2, 1), caches_of("foreign", 2, 2, 2)]
+    );
 
     // Four producers share two clients, and only the first producer of each client reports.
     let shared = Sample::new(&[("steady", 4)])
@@ -142,7 +145,10 @@ fn producers_that_never_reported_their_caches_are_counted() {
     let shared = [0, 2].into_iter().fold(shared, |stream, producer| {
         stream.counted(Pair("steady", producer, 0), (0, 3), "start", 2, 900)
     });
-    assert_eq!(series(&shared).caches.unreported, [of("steady", 2, 0, 2)]);
+    assert_eq!(
+        series(&shared).caches.unreported,
+        [caches_of("steady", 2, 0, 2)]
+    );
 }
 
 /// The interesting caches are those that never learned of the new partitions.
@@ -192,7 +198,7 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
         event.time_us = 5_000_000;
     }
     let caches = series(&stream.end(30_000)).caches;
-    let of = |is: fn(usize) -> bool| {
+    let count_where = |is: fn(usize) -> bool| {
         caches
             .counts
             .iter()
@@ -200,8 +206,8 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
             .map(|lane| lane.producer)
             .collect::<Vec<_>>()
     };
-    let behind = of(|events| events == 1);
-    let followed = of(|events| events == 2);
+    let behind = count_where(|events| events == 1);
+    let followed = count_where(|events| events == 2);
     assert_eq!(
         (behind.len(), followed.len(), caches.counts_left_out),
         (100, 100, 300)

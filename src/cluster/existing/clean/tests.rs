@@ -130,13 +130,13 @@ fn actions(journals: &TempDir) -> String {
 
 #[tokio::test]
 async fn the_journal_of_another_cluster_with_the_same_id_is_left_alone() {
-    let own = Cluster::start().await;
+    let cluster = Cluster::start().await;
     let other = Cluster::start().await;
-    let journals = own.journal(&stop("done"));
+    let journals = cluster.journal(&stop("done"));
     other.clean(&journals).await.unwrap();
     assert!(exists(&journals) && !other.is_restored() && actions(&journals).is_empty());
-    own.clean(&journals).await.unwrap();
-    assert!(!exists(&journals) && own.is_restored() && !other.is_restored());
+    cluster.clean(&journals).await.unwrap();
+    assert!(!exists(&journals) && cluster.is_restored() && !other.is_restored());
 }
 
 #[tokio::test]

@@ -193,21 +193,21 @@ impl Claimant<'_> {
         outcome
     }
 
-    async fn until_decided(self, admin: &Admin, own: &Lease) -> Result<(), ClusterError> {
+    async fn until_decided(self, admin: &Admin, our_lease: &Lease) -> Result<(), ClusterError> {
         let deadline = self.endpoint.clock.now() + CLAIM_TIMEOUT;
         loop {
             let claims = Self::claims(admin).await?;
-            let is_listed = claims.contains(own);
+            let is_listed = claims.contains(our_lease);
             let is_late = self.endpoint.clock.now() >= deadline;
             match self.rivals(claims)?.iter().min_by_key(|rival| &rival.run) {
                 None if is_listed => return Ok(()),
                 None if is_late => {
                     return Err(ClusterError::unusable(format!(
                         "no broker lists the new topic {}",
-                        own.topic()
+                        our_lease.topic()
                     )));
                 }
-                Some(rival) if is_late || rival.run < own.run => return Err(refusal(rival)),
+                Some(rival) if is_late || rival.run < our_lease.run => return Err(refusal(rival)),
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }

@@ -162,10 +162,11 @@ pub(super) fn describe_configs(
             .into_iter()
             .map(|(name, value)| (name, (value, 5)))
             .collect();
-        let own = state.configs.get(&(kind, name)).filter(|_| !is_behind);
+        let overrides = state.configs.get(&(kind, name)).filter(|_| !is_behind);
         let source = if kind == BROKER { 2 } else { 1 };
         values.extend(
-            own.into_iter()
+            overrides
+                .into_iter()
                 .flatten()
                 .map(|(name, value)| (name.as_str(), (value.as_str(), source))),
         );
@@ -203,11 +204,11 @@ pub(super) fn alter_configs(
             .or_else(|| resource_error(id, kind, &name, state))
             .unwrap_or(0);
         if code == 0 {
-            let own = state.configs.entry((kind, name)).or_default();
+            let overrides = state.configs.entry((kind, name)).or_default();
             for config in resource.configs {
                 match config.value {
-                    Some(value) => own.insert(config.name.to_string(), value.to_string()),
-                    None => own.remove(config.name.as_str()),
+                    Some(value) => overrides.insert(config.name.to_string(), value.to_string()),
+                    None => overrides.remove(config.name.as_str()),
                 };
             }
         }

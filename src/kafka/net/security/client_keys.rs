@@ -82,7 +82,7 @@ pub(super) fn load(
     if certified
         .key
         .public_key()
-        .is_none_or(|own| Some(own.as_ref()) != public.as_deref())
+        .is_none_or(|derived| Some(derived.as_ref()) != public.as_deref())
     {
         certified.keys_match()?;
     }

@@ -279,7 +279,7 @@ impl<'a> Login<'a> {
         let response =
             decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
         if let Some(code) = ErrorCode::from_wire(response.error_code) {
-            let own = match self.proof {
+            let password = match self.proof {
                 Proof::Password(credentials, _) => Some(credentials.password.expose()),
                 Proof::Bearer(message) => message
                     .expose()
@@ -289,7 +289,7 @@ impl<'a> Login<'a> {
             let message = response
                 .error_message
                 .filter(|message| !message.is_empty())
-                .map(|message| Masker::new(own).mask(&message).into());
+                .map(|message| Masker::new(password).mask(&message).into());
             return Err(HandshakeError::Denied(
                 message.unwrap_or_else(|| code.default_message().to_owned()),
             ));

@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn a_salted_password_is_cached_until_its_salt_or_iterations_change() {
         let (password, salted) = pencil();
-        let of = |salt: &[u8], iterations| {
+        let salted_password = |salt: &[u8], iterations| {
             salted.get(
                 ScramHash::Sha256,
                 &password,
@@ -384,7 +384,7 @@ mod tests {
             (b"two", 2),
             (b"one", 1),
         ] {
-            assert_eq!(of(salt, iterations), fresh(salt, iterations));
+            assert_eq!(salted_password(salt, iterations), fresh(salt, iterations));
         }
         assert_eq!(format!("{salted:?}"), "[hidden]");
     }

@@ -118,7 +118,7 @@ async fn read_output(pipe: Option<impl AsyncRead + Unpin>) -> std::io::Result<St
 fn masked(message: &str, script: &str, result: &str) -> String {
     let parts = |text: &str| {
         Vec::from_iter(
-            text.split(|one: char| !one.is_alphanumeric())
+            text.split(|character: char| !character.is_alphanumeric())
                 .filter(|part| !part.is_empty())
                 .map(str::to_owned),
         )
@@ -139,7 +139,7 @@ fn masked(message: &str, script: &str, result: &str) -> String {
     let is_of_script = |part: &String| {
         of_script
             .iter()
-            .any(|own| own == part || own.get(1..) == Some(part))
+            .any(|script_word| script_word == part || script_word.get(1..) == Some(part))
     };
     let is_secret = |word: &str| {
         word.chars().count() > WORD_CHARS_MAX

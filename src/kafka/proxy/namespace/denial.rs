@@ -50,10 +50,10 @@ fn topics<P, T>(
     partition: fn(i32) -> P,
     topic: fn(TopicName, Vec<P>) -> T,
 ) -> Option<Vec<T>> {
-    request.structs(|one| {
+    request.structs(|fields| {
         Some(topic(
-            name(one)?,
-            one.array(|index| index.i32().map(partition))?,
+            name(fields)?,
+            fields.array(|index| index.i32().map(partition))?,
         ))
     })
 }
@@ -139,20 +139,20 @@ pub(super) fn alter_partition_reassignments(
         ReassignablePartitionResponse as Partition, ReassignableTopicResponse as Topic,
     };
     let message = || Some(StrBytes::from_static_str(super::DENIED_MESSAGE));
-    let partition = |one: &mut FieldReader| {
+    let partition = |fields: &mut FieldReader| {
         let failed = Partition::default()
-            .with_partition_index(one.i32()?)
+            .with_partition_index(fields.i32()?)
             .with_error_code(CLUSTER)
             .with_error_message(message());
-        one.array(FieldReader::i32).map(|_replicas| failed)
+        fields.array(FieldReader::i32).map(|_replicas| failed)
     };
     // The timeout, and from version 1 whether the replication factor may change.
     request.skip(if header.version == 0 { 4 } else { 5 })?;
-    let topics = request.structs(|one| {
+    let topics = request.structs(|fields| {
         Some(
             Topic::default()
-                .with_name(name(one)?)
-                .with_partitions(one.structs(partition)?),
+                .with_name(name(fields)?)
+                .with_partitions(fields.structs(partition)?),
         )
     })?;
     encode(

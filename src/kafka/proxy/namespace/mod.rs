@@ -266,7 +266,7 @@ impl Namespace {
     fn decide(&self, api: ApiKey, span: &Span, body: &[u8]) -> Decision {
         let prefix = &self.spec.prefix;
         let value = &body[span.value.clone()];
-        let own = || {
+        let qualify = || {
             if self.spec.is_qualified(value) {
                 Decision::Keep
             } else {
@@ -292,7 +292,7 @@ impl Namespace {
                     Some(internal) => {
                         deny(&format!("the internal topic {internal}"), denial::TOPIC)
                     }
-                    None => match self.decide_if_existing(api, value).unwrap_or_else(own) {
+                    None => match self.decide_if_existing(api, value).unwrap_or_else(qualify) {
                         // The broker would call a valid name invalid.
                         Decision::Rename(name)
                             if (value.len()..name.len()).contains(&TOPIC_NAME_BYTES_MAX) =>
@@ -309,7 +309,7 @@ impl Namespace {
                 }
             }
             (FieldKind::Group | FieldKind::TransactionalId, _) | (FieldKind::Resource, GROUP) => {
-                own()
+                qualify()
             }
             (FieldKind::TopicId, _) if value == [0; 16] => Decision::Keep,
             (FieldKind::TopicId, _) => match self.topic_ids.get(value) {
@@ -325,7 +325,7 @@ impl Namespace {
             },
             // Kafka Streams and Connect read the brokers' defaults.
             (FieldKind::Resource, BROKER) => Decision::Keep,
-            (FieldKind::ChangedResource, GROUP) if is_removed_later() => own(),
+            (FieldKind::ChangedResource, GROUP) if is_removed_later() => qualify(),
             (FieldKind::ChangedResource, GROUP) => {
                 deny("a group that the journal cannot record", denial::GROUP)
             }
@@ -420,7 +420,7 @@ impl Namespace {
     /// A topic with an error proves nothing, because a broker then repeats whichever name and ID
     /// the request had.
     fn learn_topic_ids(&mut self, spans: &[Span], body: &[u8]) {
-        for fields in spans.chunk_by(|one, next| one.parent == next.parent) {
+        for fields in spans.chunk_by(|previous, next| previous.parent == next.parent) {
             let mut name = None;
             let mut is_found = false;
             let mut id = None;

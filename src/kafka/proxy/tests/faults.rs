@@ -92,7 +92,7 @@ fn an_error_reaches_the_client_and_a_change_reaches_the_broker_only_if_that_is_w
         fails::<FindCoordinatorRequest>(true, |got| {
             got.coordinators
                 .first()
-                .map_or(got.error_code, |one| one.error_code)
+                .map_or(got.error_code, |coordinator| coordinator.error_code)
         }),
         fails::<OffsetCommitRequest>(false, |got| got.topics[0].partitions[0].error_code),
         fails::<OffsetFetchRequest>(true, |got| {
@@ -507,10 +507,10 @@ fn a_wrong_hint_names_the_listener_of_another_broker() {
             .iter()
             .map(|endpoint| endpoint.port)
             .collect();
-        let one = &connection.partitions()[0];
+        let partition = &connection.partitions()[0];
         let has_hint = version >= 10;
         assert_eq!(
-            (one.error, one.hint),
+            (partition.error, partition.hint),
             (
                 Some(ErrorCode::NOT_LEADER_OR_FOLLOWER),
                 has_hint.then(|| PartitionLeader::from_wire(2, EPOCH))
@@ -704,10 +704,10 @@ fn the_message_of_a_rejected_record_precedes_that_of_its_batch() {
     for (of_record, expected) in [(None, "invalid batch"), (Some("no key"), "no key")] {
         let mut connection = Connection::with(Fault::StaleMetadata);
         let mut response = ProduceRequest::response(9);
-        let one = &mut response.responses[0].partition_responses[0];
-        one.error_code = 87;
-        one.error_message = Some("invalid batch".into());
-        one.record_errors.extend(of_record.map(|text| {
+        let partition = &mut response.responses[0].partition_responses[0];
+        partition.error_code = 87;
+        partition.error_message = Some("invalid batch".into());
+        partition.record_errors.extend(of_record.map(|text| {
             BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text.into()))
         }));
         connection.exchange(9, &ProduceRequest::request(9), &response);

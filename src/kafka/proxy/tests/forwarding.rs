@@ -35,14 +35,14 @@ fn passed<R: Sample>(version: i16) -> Connection {
 /// The only partition of the last response is the sample's, and has no error. Returns its offset
 /// and records.
 fn result(connection: &Connection) -> (Option<i64>, u64) {
-    let [one] = connection.partitions() else {
+    let [only] = connection.partitions() else {
         panic!("{:?}", connection.replies)
     };
     assert_eq!(
-        (&one.partition, one.error, one.hint),
+        (&only.partition, only.error, only.hint),
         (&partition(&TOPIC.into(), 0), None, None)
     );
-    (one.offset, one.records)
+    (only.offset, only.records)
 }
 
 #[test]
@@ -57,7 +57,14 @@ fn produce_is_observed_by_topic_name_and_not_copied() {
         };
         let seen: Vec<_> = batches
             .iter()
-            .map(|(of, batch)| (of.clone(), batch.records, batch.bytes, batch.timestamp_ms))
+            .map(|(partition, batch)| {
+                (
+                    partition.clone(),
+                    batch.records,
+                    batch.bytes,
+                    batch.timestamp_ms,
+                )
+            })
             .collect();
         assert_eq!(
             seen,
@@ -160,7 +167,7 @@ fn an_assignment_ends_a_rebalance() {
 #[test]
 fn every_broker_address_becomes_a_listener() {
     macro_rules! check {
-        ($request:ty, $versions:expr, $response:expr, |$got:ident| $one:expr) => {
+        ($request:ty, $versions:expr, $response:expr, |$got:ident| $entry:expr) => {
             for version in $versions {
                 let frame = Connection::with(None).exchange(
                     version,
@@ -174,19 +181,19 @@ fn every_broker_address_becomes_a_listener() {
                 );
                 let $got = decoded::<$request>(&frame, version);
                 assert_eq!(
-                    ($one.host.as_str(), $one.port),
+                    ($entry.host.as_str(), $entry.port),
                     ("127.0.0.1", LISTENER + 2),
                     "{} {version}",
                     stringify!($request)
                 );
             }
         };
-        ($request:ty, |$got:ident| $one:expr) => {
+        ($request:ty, |$got:ident| $entry:expr) => {
             check!(
                 $request,
                 versions::<$request>(),
                 <$request>::response,
-                |$got| $one
+                |$got| $entry
             )
         };
     }

@@ -238,7 +238,7 @@ fn a_subscription_reaches_the_tracker_with_the_prefix_and_the_other_members_with
     ));
     assert!(matches!(
         &connection.calls[0].body,
-        Body::Member(one) if one.group == "t7-g" && one.topics[0].as_str() == "t7-orders"
+        Body::Member(member) if member.group == "t7-g" && member.topics[0].as_str() == "t7-orders"
     ));
 }
 
@@ -287,10 +287,10 @@ fn a_built_in_client_keeps_its_names_and_no_other_client_of_its_proxy_leaves_the
             .with_group_id(name(group))
             .with_topics(vec![topic])
     };
-    let own = commit("t7-billing", "t7-orders");
-    for request in [own.clone(), commit("billing", "orders")] {
+    let allowed = commit("t7-billing", "t7-orders");
+    for request in [allowed.clone(), commit("billing", "orders")] {
         let response = echoed(&mut connection, 8, &request, |forwarded| {
-            assert_eq!(forwarded, own);
+            assert_eq!(forwarded, allowed);
             let topic = offset_commit_response::OffsetCommitResponseTopic::default()
                 .with_name(name("t7-orders"));
             OffsetCommitResponse::default().with_topics(vec![topic])
@@ -321,24 +321,25 @@ fn only_own_topics_and_groups_can_be_reconfigured() {
     for version in [0, 1] {
         let request = IncrementalAlterConfigsRequest::default().with_resources(resources.to_vec());
         let response = echoed(&mut connection, version, &request, |request| {
-            let results = request.resources.into_iter().map(|one| {
+            let results = request.resources.into_iter().map(|resource| {
                 assert!(
-                    [2, 32].contains(&one.resource_type) && one.resource_name.starts_with(PREFIX),
-                    "{one:?}"
+                    [2, 32].contains(&resource.resource_type)
+                        && resource.resource_name.starts_with(PREFIX),
+                    "{resource:?}"
                 );
                 let result =
                     incremental_alter_configs_response::AlterConfigsResourceResponse::default();
                 result
-                    .with_resource_type(one.resource_type)
-                    .with_resource_name(one.resource_name)
+                    .with_resource_type(resource.resource_type)
+                    .with_resource_name(resource.resource_name)
             });
             IncrementalAlterConfigsResponse::default().with_responses(results.collect())
         });
         assert_eq!(
-            Vec::from_iter(response.responses.iter().map(|one| (
-                one.resource_type,
-                one.resource_name.as_str(),
-                one.error_code
+            Vec::from_iter(response.responses.iter().map(|resource| (
+                resource.resource_type,
+                resource.resource_name.as_str(),
+                resource.error_code
             ))),
             rows
         );
@@ -355,9 +356,9 @@ fn only_own_topics_and_groups_can_be_reconfigured() {
 #[test]
 fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
     let mut connection = connection();
-    let [own, foreign, repeated] = [1, 2, 3].map(Uuid::from_u128);
+    let [inside, foreign, repeated] = [1, 2, 3].map(Uuid::from_u128);
     let listed = [
-        ("t7-orders", own, 0),
+        ("t7-orders", inside, 0),
         ("orders", foreign, 0),
         ("t7-other", repeated, 3),
     ]
@@ -367,7 +368,7 @@ fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
             .with_topic_id(id)
             .with_error_code(code)
     });
-    let by_id = [own, foreign, repeated].map(|id| {
+    let by_id = [inside, foreign, repeated].map(|id| {
         metadata_request::MetadataRequestTopic::default()
             .with_name(None)
             .with_topic_id(id)
@@ -379,8 +380,8 @@ fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
     .topics;
     assert_eq!((&seen[1].name, seen[1].error_code), (&None, 29));
 
-    let topics =
-        [foreign, own, repeated].map(|id| fetch_request::FetchTopic::default().with_topic_id(id));
+    let topics = [foreign, inside, repeated]
+        .map(|id| fetch_request::FetchTopic::default().with_topic_id(id));
     let fetched = echoed(
         &mut connection,
         13,
@@ -401,7 +402,7 @@ fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
             .iter()
             .map(|topic| (topic.topic_id, topic.partitions[1].error_code)),
     );
-    assert_eq!(results, [(foreign, 29), (own, 0), (repeated, 29)]);
+    assert_eq!(results, [(foreign, 29), (inside, 0), (repeated, 29)]);
 }
 
 /// The Java client keeps the ID of a topic that has an error.
@@ -630,7 +631,7 @@ fn a_denied_reassignment_has_an_error_for_each_partition() {
             topic
                 .partitions
                 .iter()
-                .map(|one| (one.partition_index, one.error_code))
+                .map(|partition| (partition.partition_index, partition.error_code))
                 .eq([(3, 31), (5, 31)])
         );
     }

@@ -126,13 +126,13 @@ fn the_errors_of_consumers_depend_on_sessions_epochs_and_timestamps() {
     assert_eq!(
         fetches
             .each_ref()
-            .map(|one| connection.can_get("FETCH_SESSION_ID_NOT_FOUND", 12, one)),
+            .map(|fetch| connection.can_get("FETCH_SESSION_ID_NOT_FOUND", 12, fetch)),
         [false, true]
     );
     assert_eq!(
         fetches
             .each_ref()
-            .map(|one| connection.can_get("UNKNOWN_LEADER_EPOCH", 12, one)),
+            .map(|fetch| connection.can_get("UNKNOWN_LEADER_EPOCH", 12, fetch)),
         [true, false]
     );
     let mut is_unavailable = |(version, timestamp)| {

@@ -217,10 +217,10 @@ pub(super) fn produce_hint(version: i16) -> ProduceResponse {
         node_id,
         2
     )]);
-    let one = &mut response.responses[0].partition_responses[0];
-    one.error_code = 6;
-    one.current_leader.leader_id.0 = 2;
-    one.current_leader.leader_epoch = EPOCH + 1;
+    let partition = &mut response.responses[0].partition_responses[0];
+    partition.error_code = 6;
+    partition.current_leader.leader_id.0 = 2;
+    partition.current_leader.leader_epoch = EPOCH + 1;
     response
 }
 
@@ -273,11 +273,11 @@ pub(super) fn fetch_hint(version: i16) -> FetchResponse {
         vec![endpoint!(fetch_response::NodeEndpoint, node_id, 2)],
     );
     let mut response = FetchRequest::response(version).with_node_endpoints(endpoints);
-    let one = &mut response.responses[0].partitions[0];
-    one.error_code = 6;
-    one.records = None;
-    one.current_leader.leader_id.0 = 2;
-    one.current_leader.leader_epoch = EPOCH + 1;
+    let partition = &mut response.responses[0].partitions[0];
+    partition.error_code = 6;
+    partition.records = None;
+    partition.current_leader.leader_id.0 = 2;
+    partition.current_leader.leader_epoch = EPOCH + 1;
     response
 }
 

@@ -177,11 +177,11 @@ fn brokers_register_change_and_unregister() {
     };
     assert!(after.is_fenced && after.epoch == 100);
     let change = |fenced, in_controlled_shutdown, epoch| {
-        let of = BrokerChange::of(BrokerId(1), epoch);
+        let unchanged = BrokerChange::of(BrokerId(1), epoch);
         MetadataRecord::BrokerRegistrationChange(BrokerChange {
             fenced,
             in_controlled_shutdown,
-            ..of
+            ..unchanged
         })
     };
     let rows = [
@@ -361,11 +361,11 @@ fn an_inconsistent_record_is_rejected_and_changes_nothing() {
     );
     let before = image.clone();
     let of_broker = |broker, epoch, fenced, in_controlled_shutdown| {
-        let of = BrokerChange::of(BrokerId(broker), epoch);
+        let unchanged = BrokerChange::of(BrokerId(broker), epoch);
         MetadataRecord::BrokerRegistrationChange(BrokerChange {
             fenced,
             in_controlled_shutdown,
-            ..of
+            ..unchanged
         })
     };
     let rows = [
@@ -442,10 +442,10 @@ fn any_record() -> impl Strategy<Value = MetadataRecord> {
                 .filter(|(_, is_in)| *is_in)
                 .map(|(id, _)| BrokerId(id))
                 .collect();
-            let of = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
+            let unchanged = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
             MetadataRecord::PartitionChange(PartitionChangeRecord {
                 isr: Some(isr),
-                ..of
+                ..unchanged
             })
         }),
         (1..4, 0_i64..3).prop_map(

@@ -71,7 +71,7 @@ impl ModelQuorum {
         let end = self
             .log
             .iter()
-            .position(|(of, _)| *of > epoch)
+            .position(|(record_epoch, _)| *record_epoch > epoch)
             .unwrap_or(self.log.len());
         OffsetAndEpoch {
             offset: end as i64,

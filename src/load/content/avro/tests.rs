@@ -190,8 +190,7 @@ fn bytes_have_one_code_point_each() {
 
 #[test]
 fn a_union_names_the_type_under_a_logical_type() {
-    let nullable =
-        |of: &str, logical: &str| json!(["null", { "type": of, "logicalType": logical }]);
+    let nullable = |base_type: &str, logical: &str| json!(["null", { "type": base_type, "logicalType": logical }]);
     check(
         &nullable("long", "timestamp-millis"),
         &[
@@ -287,7 +286,8 @@ fn a_schema_cannot_make_a_record_arbitrarily_large() {
             .contains("a record may have only 16 MiB")
     );
 
-    let field = |name: &str, of: Value| json!({ "name": name, "type": of, "default": {} });
+    let field =
+        |name: &str, field_type: Value| json!({ "name": name, "type": field_type, "default": {} });
     let doubled = (1..=30).map(|level| {
         let halves = ["a", "b"].map(|name| field(name, json!(format!("R{}", level - 1))));
         field(

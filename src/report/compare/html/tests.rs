@@ -309,7 +309,7 @@ fn chart_data_has_the_curve_and_the_plotted_windows() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|one| json!([one["cell"], one["group"], one["window"]]));
+        .map(|latency| json!([latency["cell"], latency["group"], latency["window"]]));
     let expected = json!([
         [0, null, "baseline"],
         [0, "steady", "after"],

@@ -76,13 +76,14 @@ pub(super) struct Exchange {
 
 impl Served {
     /// A sum over the requests of a group's clients.
-    pub(super) fn sum(&self, group: &str, of: fn(&Exchange) -> usize) -> f64 {
-        let own = self
+    pub(super) fn sum(&self, group: &str, field: fn(&Exchange) -> usize) -> f64 {
+        let clients = self
             .0
             .iter()
             .filter(|(client, _)| client.starts_with(&format!("{group}-")));
-        own.flat_map(|(_, exchanges)| exchanges)
-            .map(of)
+        clients
+            .flat_map(|(_, exchanges)| exchanges)
+            .map(field)
             .sum::<usize>() as f64
     }
 }

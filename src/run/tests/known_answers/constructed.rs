@@ -62,7 +62,7 @@ pub(super) fn every_percentile() -> Case {
         ("p99.99", 5),
         ("max", 7),
     ];
-    let of = |family: &str, unit_ms: i32| {
+    let answers = |family: &str, unit_ms: i32| {
         let mut all = points(family, &steps.map(|(point, step)| (point, step * unit_ms)));
         let units = 50_000 + 2 * 40_000 + 3 * 9_000 + 4 * 900 + 5 * 90 + 6 * 9 + 7;
         let mean_ms = f64::from(units * unit_ms) / 100_000.0;
@@ -107,7 +107,7 @@ pub(super) fn every_percentile() -> Case {
         },
         answers: families
             .into_iter()
-            .flat_map(|(family, unit_ms)| of(family, unit_ms))
+            .flat_map(|(family, unit_ms)| answers(family, unit_ms))
             .collect(),
         summary: &[
             "Latency p50 10.0 ms, p99 30.0 ms, max 70.0 ms; end-to-end p99 60.0 ms in the baseline",
@@ -184,7 +184,7 @@ pub(super) fn start_up_and_growth() -> Case {
         ("growth.cached", 10),
         ("growth.first-use", 7),
     ];
-    let of = |(family, factor): (&str, i32)| {
+    let answers = |(family, factor): (&str, i32)| {
         points(
             family,
             &[
@@ -256,7 +256,7 @@ pub(super) fn start_up_and_growth() -> Case {
         },
         answers: families
             .into_iter()
-            .flat_map(of)
+            .flat_map(answers)
             .map(of_steady)
             .chain(others)
             .collect(),

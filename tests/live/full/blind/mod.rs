@@ -97,7 +97,7 @@ async fn causes_are_named_without_the_kind_of_the_steps() {
         },
     );
     let [right, unknown, wrong] = [Grade::Right, Grade::Unknown, Grade::Wrong]
-        .map(|of| grades.iter().filter(|(grade, _)| *grade == of).count());
+        .map(|wanted| grades.iter().filter(|(grade, _)| *grade == wanted).count());
     support::progress(&format!(
         "blind: {right} right, {unknown} unknown, {wrong} wrong"
     ));

@@ -70,7 +70,8 @@ impl Security {
         }
         // Kafka Connect's files repeat each setting under `producer.` and `consumer.`.
         let is_foreign = |name: &&str| {
-            !is_kafkas(name) && kafka_name(name).is_some_and(|own| !names.contains(own.as_str()))
+            !is_kafkas(name)
+                && kafka_name(name).is_some_and(|canonical| !names.contains(canonical.as_str()))
         };
         let foreign = Vec::from_iter(
             entries
