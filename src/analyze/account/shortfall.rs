@@ -8,8 +8,10 @@ use std::ops::Range;
 
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
+use crate::analyze::explanation::model::LogLines;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::advice::is_about;
+use crate::clock::SECOND_US;
 
 /// Fewer seconds do not show that a rate is steady.
 const BASELINE_SECONDS_MIN: usize = 3;
@@ -18,7 +20,7 @@ const BASELINE_SECONDS_MIN: usize = 3;
 pub(crate) struct Shortfall {
     pub(crate) records: u64,
     pub(crate) per_second: f64,
-    /// The number of errors that it logged, if that is about the same.
+    /// The number of errors that it logged, if that is about the shortfall up to then.
     pub(crate) logged: Option<u64>,
 }
 
@@ -27,36 +29,56 @@ pub(super) fn of_app(app: &App, analysis: &Analysis, findings: &Findings) -> Opt
     if !is_independent_writer(app, analysis, findings) {
         return None;
     }
-    let mut incidents = findings.incidents.iter();
-    let first = incidents.find(|incident| incident.by_client.contains_key(&app.name));
-    let Some(first) = first.filter(|_| app.longest_outage_ms > 0) else {
+    let incidents = findings.incidents.iter();
+    let mut incidents = incidents.filter(|incident| incident.by_client.contains_key(&app.name));
+    let outages_us = Vec::from_iter(
+        incidents
+            .clone()
+            .map(|incident| incident.by_client[&app.name].stall_us.clone()),
+    );
+    let Some(first) = incidents.next().filter(|_| app.longest_outage_ms > 0) else {
         return Some(Shortfall::default());
     };
     let written = written_by_second(app);
-    let shortfall = estimate(
+    let estimate = estimate(
         &written,
         first.start_ms.div_euclid(1_000),
         &downtimes(app, &written),
     )?;
 
-    let errors = app
-        .logged
-        .iter()
-        .filter(|lines| lines.is_error && lines.end_ms >= first.start_ms);
-    // One statement of a program logs several kinds of line if it ends with the client's error.
-    let mut by_statement: BTreeMap<Vec<&str>, u64> = BTreeMap::new();
-    for lines in errors.clone() {
-        *by_statement.entry(first_words(&lines.message)).or_default() += lines.count;
-    }
-    // The sum comes last, because it also has the errors of connections.
-    let counts = errors.map(|lines| lines.count);
-    let mut candidates = by_statement
-        .into_values()
-        .chain(counts.clone())
-        .chain([counts.sum()]);
+    let mut errors = Vec::from_iter(&app.logged);
+    errors.retain(|lines| lines.is_error && lines.end_ms >= first.start_ms);
     Some(Shortfall {
-        logged: candidates.find(|count| is_about(*count, shortfall.records)),
-        ..shortfall
+        records: estimate.total(),
+        per_second: estimate.per_second,
+        logged: confirming_count(&errors, &outages_us, &estimate),
+    })
+}
+
+/// The number of errors that is about the shortfall of the outages in which they were logged. A
+/// later stall without errors adds to the shortfall, but does not contradict the log.
+fn confirming_count(
+    errors: &[&LogLines],
+    outages_us: &[Range<i64>],
+    estimate: &Estimate,
+) -> Option<u64> {
+    // One statement of a program logs several kinds of line if it ends with the client's error.
+    let mut by_statement: BTreeMap<Vec<&str>, Vec<&LogLines>> = BTreeMap::new();
+    for lines in errors {
+        let statement = first_words(&lines.message);
+        by_statement.entry(statement).or_default().push(lines);
+    }
+    let mut candidates = Vec::from_iter(by_statement.into_values());
+    candidates.extend(errors.iter().map(|lines| vec![*lines]));
+    // The sum comes last, because it also has the errors of connections.
+    candidates.push(errors.to_vec());
+
+    candidates.iter().find_map(|kinds| {
+        let count = kinds.iter().map(|lines| lines.count).sum();
+        let last_line_us = kinds.iter().map(|lines| lines.end_ms).max()? * 1_000;
+        let begun = outages_us.iter().filter(|outage| outage.start <= last_line_us);
+        let end_us = begun.map(|outage| outage.end).fold(last_line_us, i64::max);
+        is_about(count, estimate.until(end_us.div_euclid(SECOND_US))).then_some(count)
     })
 }
 
@@ -134,13 +156,39 @@ impl Seconds {
     }
 }
 
-/// The steady rate times the time since the fault, less the records written since. 0 if that is
-/// within the error of the rate, and `None` if the writer was not steady.
+/// How far a steady writer was behind its rate after a fault.
+struct Estimate {
+    per_second: f64,
+    /// The records that were due and not written, at the end of each second.
+    behind: BTreeMap<i64, f64>,
+    /// The error of the rate, over the whole time.
+    error: f64,
+}
+
+impl Estimate {
+    /// The records that were due by the end of that second and never made up. 0 if that is within
+    /// the error.
+    fn until(&self, second: i64) -> u64 {
+        let at_end = self.behind.values().next_back();
+        let later = self.behind.range(second..).map(|(_, records)| records);
+        let missing = later.chain(at_end).copied().reduce(f64::min);
+        match missing {
+            Some(missing) if missing > self.error => missing.round() as u64,
+            _ => 0,
+        }
+    }
+
+    fn total(&self) -> u64 {
+        self.until(i64::MAX)
+    }
+}
+
+/// `None` if the writer was not steady.
 fn estimate(
     written: &BTreeMap<i64, u64>,
     fault_second: i64,
     downtimes: &[Range<i64>],
-) -> Option<Shortfall> {
+) -> Option<Estimate> {
     // The writer ended at some moment of its last second, so that second is left out.
     let (&last_second, &last_records) = written.last_key_value()?;
     let is_due = |second: &i64| !downtimes.iter().any(|downtime| downtime.contains(second));
@@ -154,23 +202,25 @@ fn estimate(
         .into_iter()
         .filter(|seconds| (seconds.mean() - before.mean()).abs() <= before.mean() / 4.0)
         .find_map(|seconds| Some((seconds.mean(), seconds.jitter()?, seconds.0.len())))?;
+
+    let mut behind = BTreeMap::new();
+    let mut records = 0.0;
+    for second in fault_second..last_second {
+        if is_due(&second) {
+            records += per_second;
+        }
+        records -= records_in(second) as f64;
+        behind.insert(second, records);
+    }
+    // What it wrote in its last second beyond its rate made up for earlier ones.
+    let made_up = (last_records as f64 - per_second).max(0.0);
+    behind.insert(last_second, records - made_up);
+
     let due_seconds = (fault_second..last_second).filter(is_due).count() as f64;
-    let written_since: u64 = written
-        .range(fault_second..)
-        .map(|(_, records)| records)
-        .sum();
-    // What it wrote in that second beyond its rate made up for earlier ones.
-    let missing =
-        per_second * due_seconds - written_since as f64 + per_second.min(last_records as f64);
-    let error = per_second + jitter * (1.0 + due_seconds / measured_seconds as f64);
-    Some(Shortfall {
-        records: if missing > error {
-            missing.round() as u64
-        } else {
-            0
-        },
+    Some(Estimate {
         per_second,
-        logged: None,
+        behind,
+        error: per_second + jitter * (1.0 + due_seconds / measured_seconds as f64),
     })
 }
 
@@ -179,14 +229,21 @@ mod tests {
     use super::*;
 
     /// A writer of 20 records/s for 40 s, with a fault at 8 s and these other counts.
+    fn writer(
+        changed: impl IntoIterator<Item = (i64, u64)>,
+        downtimes: &[Range<i64>],
+    ) -> Option<Estimate> {
+        let mut written = BTreeMap::from_iter((0..40).map(|second| (second, 20)));
+        written.extend(changed);
+        written.retain(|_, records| *records > 0);
+        estimate(&written, 8, downtimes)
+    }
+
     fn shortfall(
         changed: impl IntoIterator<Item = (i64, u64)>,
         downtimes: &[Range<i64>],
     ) -> Option<u64> {
-        let mut written = BTreeMap::from_iter((0..40).map(|second| (second, 20)));
-        written.extend(changed);
-        written.retain(|_, records| *records > 0);
-        estimate(&written, 8, downtimes).map(|shortfall| shortfall.records)
+        Some(writer(changed, downtimes)?.total())
     }
 
     fn silent(seconds: Range<i64>) -> impl Iterator<Item = (i64, u64)> {
@@ -226,6 +283,36 @@ mod tests {
             shortfall(silent(8..17).chain(late).chain(catching_up), &[]),
             None
         );
+    }
+
+    #[test]
+    fn the_log_is_compared_with_the_outages_in_which_it_was_written() {
+        let outages_us = [8..13, 30..34].map(|at| at.start * SECOND_US..at.end * SECOND_US);
+        let confirmed = |estimate: &Estimate, count, end_ms| {
+            let lines = LogLines {
+                count,
+                start_ms: 8_500,
+                end_ms,
+                message: "could not publish".to_owned(),
+                is_error: true,
+            };
+            confirming_count(&[&lines], &outages_us, estimate)
+        };
+        // It lacks 5 s of records from the first outage, and 4 s from the second.
+        let stalls = || silent(8..13).chain(silent(30..34));
+        let dropping = writer(stalls(), &[]).unwrap();
+        assert_eq!(dropping.total(), 180);
+        assert_eq!(confirmed(&dropping, 100, 12_900), Some(100));
+        assert_eq!(confirmed(&dropping, 180, 33_900), Some(180));
+        assert_eq!(confirmed(&dropping, 180, 12_900), None);
+        assert_eq!(confirmed(&dropping, 100, 33_900), None);
+        // Two seconds of errors do not account for an outage of five.
+        assert_eq!(confirmed(&dropping, 40, 9_900), None);
+
+        // The healthy twin logs each retry, and then writes those records.
+        let retrying = writer(stalls().chain([(14, 120)]), &[]).unwrap();
+        assert_eq!(retrying.total(), 80);
+        assert_eq!(confirmed(&retrying, 100, 12_900), None);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::{Key, Kind, Problem};
 use crate::analyze::Analysis;
+use crate::analyze::account::Account;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::advice::{Case, ClientCause, Proven, fix_for, is_failover};
 use crate::digits::moment_ms;
@@ -21,7 +22,10 @@ pub(super) fn explain(problems: &mut [Problem], analysis: &Analysis, findings: &
         let incidents = &findings.incidents;
         let cause = match (problem.kind, &problem.key) {
             (Kind::Failed | Kind::Shortfall, _) => {
-                let shortfall = problem.estimated_records.unwrap_or(0);
+                let mut accounts = findings.accounts.iter();
+                let account = accounts.find(|account| account.client == app.name);
+                let logged = account.and_then(Account::logged_failures);
+                let shortfall = logged.or(problem.estimated_records).unwrap_or(0);
                 ClientCause::from_dropped_records(app, incidents, shortfall)
             }
             (Kind::Lost, Key::Flow(..)) => {
