@@ -269,7 +269,7 @@ impl Signals {
             count: 0,
             max_us: during_us.end.abs_diff(during_us.start),
         };
-        let what = What::Responses(self.api_key(api));
+        let what = What::Responses(api_key(api));
         self.add(Some(app), key(what, Some(node)), sample, "");
     }
 
@@ -306,7 +306,7 @@ impl Signals {
             max_us: 0,
         };
         for (api, count) in &counts.requests {
-            let what = What::Responses(self.api_key(api));
+            let what = What::Responses(api_key(api));
             self.add(Some(app), key(what, None), sample(count), "");
         }
         for (error, count) in &counts.errors {
@@ -338,13 +338,6 @@ impl Signals {
         self.clients
             .get(client)
             .is_some_and(|observed| observed.keys().any(|key| key.reporter == reporter))
-    }
-
-    fn api_key(&mut self, name: &str) -> Option<i16> {
-        *self
-            .api_keys
-            .entry(name.to_owned())
-            .or_insert_with(|| api_key(name))
     }
 
     pub(super) fn add_usage(&mut self, node: BrokerId, second: i64, usage: &Usage) {

@@ -176,7 +176,6 @@ pub(crate) struct Signals {
     /// Each application with a time in which it hung, and how.
     pub(super) hangs: Vec<(String, Range<i64>, StallKind)>,
     usage: BTreeMap<BrokerId, Usage>,
-    api_keys: BTreeMap<String, Option<i16>>,
     /// The seconds around disturbances, in order. Other seconds before `evicted_before` have lost
     /// their samples.
     disturbed: Vec<Range<i64>>,

@@ -1,5 +1,8 @@
 //! The names of APIs and error codes, as plans and reports write them.
 
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
 use kafka_protocol::messages::ApiKey;
 
 use super::error::ErrorCode;
@@ -21,11 +24,15 @@ pub(crate) fn api_names() -> Vec<String> {
     ApiKey::iter().map(|api| api_name(api as i16)).collect()
 }
 
+/// Ignores case.
 pub(crate) fn api_key(name: &str) -> Option<i16> {
-    ApiKey::iter()
-        .map(|api| api as i16)
-        .chain([STREAMS_GROUP_HEARTBEAT])
-        .find(|key| api_name(*key).eq_ignore_ascii_case(name))
+    static KEYS: LazyLock<HashMap<String, i16>> = LazyLock::new(|| {
+        let keys = ApiKey::iter().map(|api| api as i16);
+        keys.chain([STREAMS_GROUP_HEARTBEAT])
+            .map(|key| (api_name(key).to_ascii_lowercase(), key))
+            .collect()
+    });
+    KEYS.get(&name.to_ascii_lowercase()).copied()
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {
@@ -37,6 +44,12 @@ pub(crate) fn error_names() -> Vec<String> {
     errors().map(ErrorCode::name).collect()
 }
 
+/// Ignores case.
 pub(crate) fn error_named(name: &str) -> Option<ErrorCode> {
-    errors().find(|code| code.name().eq_ignore_ascii_case(name))
+    static CODES: LazyLock<HashMap<String, ErrorCode>> = LazyLock::new(|| {
+        errors()
+            .map(|code| (code.name().to_ascii_lowercase(), code))
+            .collect()
+    });
+    CODES.get(&name.to_ascii_lowercase()).copied()
 }
