@@ -273,11 +273,9 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     // Before 2.0.0, the paths of its files were absolute.
     let working = std::env::current_dir().map_err(|error| unusable(error.to_string()))?;
     let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
-    // The client settings of that file do not change a trial, and only since 3.0.0 does a plan say so.
-    let is_compared = |line: &&str| !line.starts_with("command-config = ");
     let (stored_plan, given_plan) = (relative(&mask_plan(&state.plan)), relative(plan));
     let [stored, given] = [&stored_plan, &given_plan]
-        .map(|plan| lines_from_options(plan).filter(is_compared).chain([""]));
+        .map(|plan| lines_from_options(plan).chain([""]));
     if let Some((stored, given)) = stored.zip(given).find(|(stored, given)| stored != given) {
         return Err(unusable(format!(
             "that hunt had `{stored}` where this one has `{given}`; repeat its options and its \

@@ -449,6 +449,8 @@ fn cluster_keys(options: Options<'_>) -> String {
 pub(crate) fn lines_from_options(plan: &str) -> impl Iterator<Item = &str> {
     plan.lines()
         .filter(|line| !BROKER_PROPERTIES.lines().any(|fixed| fixed == *line))
+        // The client settings of that file change no trial, and a plan before 3.0.0 does not name it.
+        .filter(|line| !line.starts_with("command-config = "))
 }
 
 fn suite_phases(words: &[String]) -> String {
