@@ -8,6 +8,7 @@
 pub mod analyze;
 pub mod audit;
 mod bounded;
+mod causes;
 pub mod cli;
 pub mod clock;
 pub mod cluster;

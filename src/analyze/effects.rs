@@ -14,8 +14,8 @@ use crate::digits::{counted, grouped, seconds};
 use crate::ids::{TopicName, TopicPartition};
 use crate::plan::command::{Origin, origin};
 use crate::record::effects::{
-    CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome,
-    FlowResult, SkippedRecords, UncheckedInputs,
+    CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult,
+    SkippedRecords, UncheckedInputs,
 };
 use crate::record::event::Event;
 use crate::record::steps::RunEvent;
@@ -150,19 +150,6 @@ impl FlowResults {
 
     pub(super) fn commands(&self) -> Vec<Command> {
         self.commands.iter().cloned().map(command).collect()
-    }
-}
-
-impl FindingKind {
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::Missing => "missing",
-            Self::Unexpected => "unexpected",
-            Self::Duplicated => "duplicated",
-            Self::OutOfOrder => "out of order",
-            Self::DeadLettered => "dead-lettered",
-            Self::WithoutInput => "without input",
-        }
     }
 }
 
@@ -472,15 +459,6 @@ fn counts_text(counts: &FlowCounts, is_lag: bool, is_from_topic: bool) -> String
         );
     }
     text
-}
-
-impl CommandKind {
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::Check => "check",
-            Self::Helper => "helper",
-        }
-    }
 }
 
 fn command(result: CommandResult) -> Command {

@@ -241,17 +241,6 @@ fn widen(bounds: &mut Option<(u32, u32)>, count: u32) {
     *bounds = Some((min.min(count), max.max(count)));
 }
 
-impl Totals {
-    /// Adds the counts of `other`.
-    pub fn add(&mut self, other: &Self) {
-        self.due += other.due;
-        self.sent += other.sent;
-        self.ok += other.ok;
-        self.failed += other.failed;
-        self.indeterminate += other.indeterminate;
-    }
-}
-
 impl Quantiles {
     /// The 99th percentile, if there are enough values to show it in a summary.
     pub(crate) fn reliable_p99_us(self) -> Option<u64> {

@@ -274,8 +274,8 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     let working = std::env::current_dir().map_err(|error| unusable(error.to_string()))?;
     let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
     let (stored_plan, given_plan) = (relative(&mask_plan(&state.plan)), relative(plan));
-    let [stored, given] = [&stored_plan, &given_plan]
-        .map(|plan| lines_from_options(plan).chain([""]));
+    let [stored, given] =
+        [&stored_plan, &given_plan].map(|plan| lines_from_options(plan).chain([""]));
     if let Some((stored, given)) = stored.zip(given).find(|(stored, given)| stored != given) {
         return Err(unusable(format!(
             "that hunt had `{stored}` where this one has `{given}`; repeat its options and its \

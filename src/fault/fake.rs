@@ -9,11 +9,14 @@ use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
 use crate::cluster::proxy::ProxiedBroker;
+use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
-    Cluster, ClusterError, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, fixtures,
+    Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement,
+    RunId, SavedLogs, UpOptions, fixtures,
 };
 use crate::ids::BrokerId;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
+use crate::model::ClusterConfig;
 
 /// Combined nodes with ids from 1; node 1 is the active controller.
 #[derive(Debug, Default)]
@@ -44,6 +47,12 @@ enum FakeNode {
 }
 
 impl FakeCluster {
+    /// Adds to `calls`, and returns the value.
+    pub(crate) fn record<T: Send + 'static>(&self, call: &str, value: T) -> Operation<'static, T> {
+        self.calls.lock().unwrap().push(call.to_owned());
+        Box::pin(async { Ok(value) })
+    }
+
     pub(crate) async fn start(nodes: i32) -> Self {
         Self::start_slow(nodes, Duration::ZERO).await
     }
@@ -365,5 +374,37 @@ impl Cluster for FakeCluster {
 
     fn logs(&self, _node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {
         Box::pin(async { Ok(vec![]) })
+    }
+}
+
+impl Deployment for FakeCluster {
+    fn supports(&self, capability: Capability) -> bool {
+        capability == Capability::Restart
+    }
+    fn versions(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+    fn guests(&self) -> Option<GuestHost> {
+        None
+    }
+    fn kept_as(&self) -> Option<&RunId> {
+        None
+    }
+    fn is_attached(&self) -> bool {
+        false
+    }
+    fn reset(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, ()> {
+        self.record("reset", ())
+    }
+    fn collect_logs(&self, _: &std::path::Path) -> Operation<'_, SavedLogs> {
+        self.record("logs", SavedLogs::default())
+    }
+    fn teardown(&self) -> Operation<'_, ()> {
+        Box::pin(async {
+            self.record("teardown", ()).await?;
+            self.teardown_error.map_or(Ok(()), |reason| {
+                Err(ClusterError::unusable(reason.to_owned()))
+            })
+        })
     }
 }

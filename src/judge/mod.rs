@@ -39,7 +39,6 @@
 mod access;
 mod backlog;
 pub(crate) mod bug;
-pub(crate) mod cause;
 pub(crate) mod checkers;
 mod connection;
 mod coordinators;
@@ -67,7 +66,6 @@ mod rejections;
 mod rhythm;
 mod rules;
 mod seconds;
-pub(crate) mod segment;
 mod signals;
 #[cfg(test)]
 mod tests;

@@ -173,6 +173,19 @@ pub(crate) enum FindingKind {
     WithoutInput,
 }
 
+impl FindingKind {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Unexpected => "unexpected",
+            Self::Duplicated => "duplicated",
+            Self::OutOfOrder => "out of order",
+            Self::DeadLettered => "dead-lettered",
+            Self::WithoutInput => "without input",
+        }
+    }
+}
+
 /// Records of one kind that lie close together in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FlowFinding {
@@ -205,6 +218,15 @@ pub(crate) struct Example {
 pub(crate) enum CommandKind {
     Check,
     Helper,
+}
+
+impl CommandKind {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Check => "check",
+            Self::Helper => "helper",
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -56,6 +56,17 @@ pub struct Totals {
     pub indeterminate: u64,
 }
 
+impl Totals {
+    /// Adds the counts of `other`.
+    pub fn add(&mut self, other: &Self) {
+        self.due += other.due;
+        self.sent += other.sent;
+        self.ok += other.ok;
+        self.failed += other.failed;
+        self.indeterminate += other.indeterminate;
+    }
+}
+
 /// A group's metrics for one second. Counts are not cumulative unless a field says so. `None` means
 /// that the client does not expose the value, or that no client exists yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::analyze::groups::model::{ConsumerGroup, History, length_ms};
-use crate::judge::cause::code;
+use crate::causes::code;
 use crate::record::error::Result;
 use crate::record::files::{cell, millis, replace_table};
 

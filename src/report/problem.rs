@@ -119,92 +119,101 @@ pub(in crate::report) fn without_flow<'a>(
     }
 }
 
-impl Problem {
-    /// Its step and its most telling observations, in order of time.
-    pub(in crate::report) fn shown_observations(&self, detail: Detail) -> Vec<ProblemObservation> {
-        let mut shown = Vec::from_iter(
-            self.step
-                .iter()
-                .chain(self.observations.iter().take(detail.observations))
-                .cloned(),
-        );
-        // A step without a time stays first.
-        let first_timed = usize::from(self.step.as_ref().is_some_and(|step| step.at_ms.is_none()));
-        // The step stays first among those with the same printed time.
-        shown[first_timed..].order_by_key(|observation| {
-            observation
-                .at_ms
-                .map_or(i64::MAX, |ms| (ms + 50).div_euclid(100))
-        });
-        shown
-    }
-
-    pub(in crate::report) fn cause_sentence(&self) -> Option<String> {
-        self.cause
+/// Its step and its most informative observations, in order of time.
+pub(in crate::report) fn shown_observations(
+    problem: &Problem,
+    detail: Detail,
+) -> Vec<ProblemObservation> {
+    let mut shown = Vec::from_iter(
+        problem
+            .step
+            .iter()
+            .chain(problem.observations.iter().take(detail.observations))
+            .cloned(),
+    );
+    // A step without a time stays first.
+    let first_timed = usize::from(
+        problem
+            .step
             .as_ref()
-            .map(|cause| format!("{}.", capitalize(cause).trim_end_matches('.')))
-    }
+            .is_some_and(|step| step.at_ms.is_none()),
+    );
+    // The step stays first among those with the same printed time.
+    shown[first_timed..].order_by_key(|observation| {
+        observation
+            .at_ms
+            .map_or(i64::MAX, |ms| (ms + 50).div_euclid(100))
+    });
+    shown
+}
 
-    /// Its effect, its cause or else its first observation, and its first fix.
-    pub(in crate::report) fn one_line(&self) -> String {
-        let why = self.cause.as_ref().map(|cause| format!("; cause: {cause}"));
-        let why = why.or_else(|| Some(format!("; {}", self.observations.first()?.text)));
-        let fix = self
-            .fixes
-            .first()
-            .map(|fix| format!("; fix: {}", instruction(fix)));
-        [Some(self.effect.clone()), why, fix]
-            .into_iter()
-            .flatten()
-            .collect()
-    }
+pub(in crate::report) fn cause_sentence(problem: &Problem) -> Option<String> {
+    problem
+        .cause
+        .as_ref()
+        .map(|cause| format!("{}.", capitalize(cause).trim_end_matches('.')))
+}
 
-    /// The lines below its effect.
-    pub(in crate::report) fn lines(&self, detail: Detail) -> Vec<String> {
-        let mut lines = Vec::new();
-        for ProblemObservation { at_ms, text, .. } in self.shown_observations(detail) {
-            lines.extend(indented(
-                &format!("{:>8}", at_ms.map(moment_ms).unwrap_or_default()),
-                &text,
-                LABEL_WIDTH,
-            ));
-        }
-        lines.extend(
-            self.cause_sentence()
+/// Its effect, its cause or else its first observation, and its first fix.
+pub(in crate::report) fn one_line(problem: &Problem) -> String {
+    let why = problem
+        .cause
+        .as_ref()
+        .map(|cause| format!("; cause: {cause}"));
+    let why = why.or_else(|| Some(format!("; {}", problem.observations.first()?.text)));
+    let fix = problem
+        .fixes
+        .first()
+        .map(|fix| format!("; fix: {}", instruction(fix)));
+    [Some(problem.effect.clone()), why, fix]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// The lines below its effect.
+pub(in crate::report) fn block_lines(problem: &Problem, detail: Detail) -> Vec<String> {
+    let mut lines = Vec::new();
+    for ProblemObservation { at_ms, text, .. } in shown_observations(problem, detail) {
+        lines.extend(indented(
+            &format!("{:>8}", at_ms.map(moment_ms).unwrap_or_default()),
+            &text,
+            LABEL_WIDTH,
+        ));
+    }
+    lines.extend(
+        cause_sentence(problem)
+            .iter()
+            .flat_map(|cause| indented("  Cause", cause, LABEL_WIDTH)),
+    );
+    for fix in problem.fixes.iter().take(detail.fixes) {
+        lines.extend(fix_lines(fix));
+        lines.extend(command_lines("  Try", fix, LABEL_WIDTH));
+    }
+    lines
+}
+
+/// The paragraphs below its effect.
+pub(in crate::report) fn block_markdown(problem: &Problem) -> Vec<Vec<String>> {
+    let observation = |ProblemObservation { at_ms, text, .. }| match at_ms {
+        Some(ms) => format!("- {}: {}", moment_ms(ms), escape(&text)),
+        None => format!("- {}", escape(&text)),
+    };
+    let cause = cause_sentence(problem).map(|cause| format!("- **Cause:** {}", escape(&cause)));
+    let list = shown_observations(problem, Detail::BRIEF)
+        .into_iter()
+        .map(observation)
+        .chain(cause)
+        .collect();
+    [list]
+        .into_iter()
+        .chain(
+            problem
+                .fixes
                 .iter()
-                .flat_map(|cause| indented("  Cause", cause, LABEL_WIDTH)),
-        );
-        for fix in self.fixes.iter().take(detail.fixes) {
-            lines.extend(fix_lines(fix));
-            lines.extend(command_lines("  Try", fix, LABEL_WIDTH));
-        }
-        lines
-    }
-
-    /// The paragraphs below its effect.
-    pub(in crate::report) fn markdown(&self) -> Vec<Vec<String>> {
-        let observation = |ProblemObservation { at_ms, text, .. }| match at_ms {
-            Some(ms) => format!("- {}: {}", moment_ms(ms), escape(&text)),
-            None => format!("- {}", escape(&text)),
-        };
-        let cause = self
-            .cause_sentence()
-            .map(|cause| format!("- **Cause:** {}", escape(&cause)));
-        let list = self
-            .shown_observations(Detail::BRIEF)
-            .into_iter()
-            .map(observation)
-            .chain(cause)
-            .collect();
-        [list]
-            .into_iter()
-            .chain(
-                self.fixes
-                    .iter()
-                    .flat_map(|fix| advice_markdown("**Fix:** ", fix)),
-            )
-            .collect()
-    }
+                .flat_map(|fix| advice_markdown("**Fix:** ", fix)),
+        )
+        .collect()
 }
 
 /// Wrapped text beside a label.

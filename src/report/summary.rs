@@ -10,15 +10,16 @@ use crate::analyze::load_test::model::Limit;
 use crate::analyze::problems::{Kind, OBSERVATIONS_MAX, Problem};
 use crate::analyze::storm;
 use crate::analyze::summary::{audit_sentence, notes, overlaps};
+use crate::causes::Cause;
 use crate::digits::{capitalize, moment_ms};
-use crate::judge::cause::Cause;
 use crate::ordering::Order;
 use crate::record::event::RunStarted;
 use crate::report::headline::{Headline, HeadlineRow, SETTINGS};
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
 use crate::report::problem::{
-    self, Detail, WIDTH, advice_markdown, command_lines, indented, sentences,
+    self, Detail, WIDTH, advice_markdown, block_lines, block_markdown, command_lines, indented,
+    sentences,
 };
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -305,7 +306,7 @@ impl Summary<'_> {
                     escape(&capitalize(&problem.effect))
                 )]);
             }
-            paragraphs.extend(problem.markdown());
+            paragraphs.extend(block_markdown(problem));
         }
         paragraphs.push(Vec::from_iter((problems.len() > INCIDENTS_MAX).then(
             || format!("{} more in run.json.", problems.len() - INCIDENTS_MAX),
@@ -546,7 +547,7 @@ fn blocks(
 ) -> Paragraphs {
     let mut blocks = vec![top.to_vec()];
     for (position, problem) in problems.iter().enumerate() {
-        let lines = problem.lines(detail);
+        let lines = block_lines(problem, detail);
         if position == 0 && is_first_stated {
             blocks[0].extend(lines);
             blocks.push(Vec::new());

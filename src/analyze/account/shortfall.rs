@@ -76,7 +76,9 @@ fn confirming_count(
     candidates.iter().find_map(|kinds| {
         let count = kinds.iter().map(|lines| lines.count).sum();
         let last_line_us = kinds.iter().map(|lines| lines.end_ms).max()? * 1_000;
-        let begun = outages_us.iter().filter(|outage| outage.start <= last_line_us);
+        let begun = outages_us
+            .iter()
+            .filter(|outage| outage.start <= last_line_us);
         let end_us = begun.map(|outage| outage.end).fold(last_line_us, i64::max);
         is_about(count, estimate.until(end_us.div_euclid(SECOND_US))).then_some(count)
     })

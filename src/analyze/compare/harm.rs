@@ -11,7 +11,7 @@ use crate::analyze::count::Count;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Incident;
 use crate::analyze::problems::{Key, Kind, Problem, uncounted};
-use crate::judge::cause::Cause;
+use crate::causes::Cause;
 #[cfg(test)]
 use crate::model::MetricId;
 use crate::ordering::Order;

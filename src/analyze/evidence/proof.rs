@@ -6,8 +6,8 @@ use std::ops::{Deref, Range};
 
 use crate::analyze::explanation::model::{CauseSegment, Parts, location};
 use crate::analyze::explanation::phrases::clause;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
+use crate::causes::Cause;
+use crate::causes::{Origin, OutageSegment, Reason, Why, reason};
 use crate::ordering::{CollectTree, Order};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;

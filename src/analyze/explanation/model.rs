@@ -5,10 +5,10 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::causes::Cause;
+use crate::causes::Reason;
 use crate::digits::{capitalize, seconds};
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::Reason;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct CauseSegment {

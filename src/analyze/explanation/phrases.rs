@@ -1,9 +1,9 @@
 //! The words for each reason of a stall, and for the durations and APIs that sentences mention.
 
+use crate::causes::{Observed, Reason, Why};
 use crate::digits::{counted, seconds};
 use crate::ids::AccessEvent::{self, *};
 use crate::ids::BrokerId;
-use crate::judge::segment::{Observed, Reason, Why};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::evidence::Stage;

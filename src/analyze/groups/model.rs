@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::analyze::evidence::proof::Proof;
 use crate::analyze::explanation::model::CauseSegment;
+use crate::causes::Cause;
 use crate::ids::{StepNumber, TopicPartition};
-use crate::judge::cause::Cause;
 use crate::ordering::CollectTree;
 use crate::record::files::millis;
 use crate::record::groups::{

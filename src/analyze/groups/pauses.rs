@@ -7,8 +7,8 @@ use std::ops::Range;
 use super::CauseOrigin;
 use super::model::{Rebalance, Trigger};
 use super::timeline::{Departure, Ownership, Process, Timeline};
-use crate::judge::cause::Cause;
-use crate::judge::segment::is_first_fetch;
+use crate::causes::Cause;
+use crate::causes::is_first_fetch;
 use crate::record::groups::{CoordinatorView, Pause};
 
 /// Polls cannot place a boundary more exactly, so shorter parts without other evidence join their

@@ -2,8 +2,8 @@
 
 use super::model::{ConsumerGroup, length_ms};
 use crate::analyze::Analysis;
+use crate::causes::code;
 use crate::ids::{BrokerId, orders};
-use crate::judge::cause::code;
 use crate::record::groups::GroupEvent::{
     self, Assigned, Closing, Coordinator, Formed, Joined, PollTimeout, Revoked, SlowCommit,
 };

@@ -11,9 +11,9 @@ use crate::analyze::explanation::phrases::{clause, span};
 use crate::analyze::groups::model::{
     ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms,
 };
+use crate::causes::Cause;
 use crate::clock::SECOND_US;
 use crate::digits::{counted, grouped, seconds};
-use crate::judge::cause::Cause;
 use crate::model::GroupSpec;
 use crate::ordering::Order;
 use crate::record::steps::InternalTopic;

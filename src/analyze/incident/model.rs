@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::analyze::count::Count;
 use crate::analyze::explanation::model::{Advice, CauseSegment, Change, Parts, WaitState};
 use crate::analyze::groups::model::GroupTotals;
+use crate::causes::Cause;
 use crate::digits::grouped;
-use crate::judge::cause::Cause;
 
 /// A fault or admin change, its repair and everything it caused; or a stall that no step explains.
 #[derive(Clone, Debug, Default, Serialize)]

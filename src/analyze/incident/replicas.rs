@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::analyze::Analysis;
+use crate::causes::{OutageSegment, Why};
 use crate::ids::TopicPartition;
-use crate::judge::segment::{OutageSegment, Why};
 use crate::ordering::Tree;
 
 /// An observation that helps to explain why too few replicas were left.

@@ -2,7 +2,7 @@
 
 use super::model::Incident;
 use crate::analyze::Analysis;
-use crate::judge::cause::Cause;
+use crate::causes::Cause;
 use crate::record::event::AuditCounts;
 use crate::record::sample::layers::{PartitionSpec, fenced, stopping};
 use crate::record::sample::scenarios::{STEADY, cluster, killed};

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
+use crate::causes::Cause;
+use crate::causes::{Reason, Why, reason};
 use crate::ids::AccessEvent::{self, *};
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Reason, Why, reason};
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Copy, Debug)]

@@ -16,9 +16,9 @@ use super::step::{ExplainedWait, LayerStep};
 use super::{Layers, remarks, text};
 use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::analyze::spread::Spread;
+use crate::causes::Cause;
+use crate::causes::{Reason, Why};
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Reason, Why};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 

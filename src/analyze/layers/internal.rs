@@ -7,8 +7,8 @@ use std::ops::Range;
 use super::Layers;
 use super::index::Quota;
 use crate::analyze::settings::{MIN_ISR, Settings, property};
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Reason, Why, reason};
+use crate::causes::Cause;
+use crate::causes::{Reason, Why, reason};
 use crate::record::layer_events::Layer;
 use crate::record::steps::{InternalTopic, RunEvent};
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::access::{self, TimedAccess};
 use super::index::Quota;
+use crate::causes::Cause;
+use crate::causes::{Reason, Why, is_first_fetch, reason};
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Reason, Why, is_first_fetch, reason};
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
 use crate::record::layer_events::Layer;
 

@@ -39,8 +39,8 @@ use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::replication::Replication;
 use crate::analyze::settings::Settings;
+use crate::causes::{Origin, OutageSegment, Reason, Why};
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
 use crate::record::step::StepLedger;
 
 /// An outage of a producer on an observed partition.

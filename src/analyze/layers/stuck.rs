@@ -6,10 +6,10 @@ use std::ops::RangeInclusive;
 use super::clients::{ClientHistory, OUT_OF_ORDER};
 use super::index::{PartitionKey, ProducerKey};
 use crate::analyze::evidence::proof::{CandidateReason, Proof, Rank};
+use crate::causes::Cause;
+use crate::causes::{Reason, Why};
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Reason, Why};
 use crate::record::layer_events::Layer;
 
 /// Sequence errors that only follow another error end sooner than this.

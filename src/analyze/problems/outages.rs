@@ -7,8 +7,8 @@ use super::{Kind, Problem, ProblemObservation, apps};
 use crate::analyze::explanation::model::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::incident::model::Incident;
+use crate::causes::Cause;
 use crate::digits::{listed, moment_ms, span_us};
-use crate::judge::cause::Cause;
 use crate::ordering::Order;
 
 /// A record waits somewhat longer than an outage lasts, while the backlog drains. A longer wait is

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::file;
 use super::program::{Compose, unescaped};
-use crate::{files, masking};
+use crate::files;
+use crate::masking;
 
 /// The limit of a secret in Docker Swarm is 500 KB.
 const FILE_BYTES_MAX: u64 = 1 << 20;

@@ -45,18 +45,22 @@ pub(super) struct Wire {
     clock: Clock,
 }
 
-impl Observer for Mutex<Tracker> {
+/// Passes the proxy's observations to the tracker.
+#[derive(Debug)]
+struct TrackerObserver(Arc<Mutex<Tracker>>);
+
+impl Observer for TrackerObserver {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
         let input = Input::of(source, observation);
-        self.lock().apply(at, input);
+        self.0.lock().apply(at, input);
     }
 
     fn observe_name(&self, at: Moment, broker: BrokerId, event: AccessEvent) {
-        self.lock().apply(at, Input::Name(broker, event));
+        self.0.lock().apply(at, Input::Name(broker, event));
     }
 
     fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
-        self.lock().phase(at, source.instance.unwrap_or(0))
+        self.0.lock().phase(at, source.instance.unwrap_or(0))
     }
 }
 
@@ -149,7 +153,8 @@ impl Wire {
         let history = history
             .map(|path| HistoryWriter::start(path, Arc::clone(&tracker)))
             .transpose()?;
-        let proxy = Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?);
+        let observer = Arc::new(TrackerObserver(Arc::clone(&tracker)));
+        let proxy = Arc::new(KafkaProxy::start(config, observer, clock)?);
         Ok(Self {
             name,
             proxy,

@@ -32,9 +32,9 @@ use super::bug::{Bug, BugKind};
 use super::loops::{RequestLoop, by_instance};
 use super::processes::ProcessFacts;
 use super::{Ending, Tracker};
+use crate::causes::OutageSegment;
 use crate::clock::{Moment, SECOND_US};
 use crate::ids::{BrokerId, TopicPartition};
-use crate::judge::segment::OutageSegment;
 use crate::record::apps::{AppEvent, AppSecond};
 
 #[derive(Clone, Copy)]

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use super::{Instance, StallSegment};
+use crate::causes::Cause;
+use crate::causes::Why;
 use crate::clock::SECOND_US;
-use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
 use crate::judge::timing::FAILOVER_TIME;
 
 /// Until then, a client may wait for the brokers that it knows.

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use super::{Instance, has_errors};
+use crate::causes::Why;
 use crate::clock::SECOND_US;
-use crate::judge::segment::Why;
 
 /// No default backoff between Metadata requests lasts this long.
 const SILENT_FOR: Duration = Duration::from_secs(10);

@@ -1,9 +1,9 @@
 //! A client does not repeat one request without progress while the cluster can serve it.
 
 use super::{Instance, StallSegment};
+use crate::causes::Cause;
 use crate::clock::SECOND_US;
 use crate::digits::grouped;
-use crate::judge::cause::Cause;
 use crate::judge::loops::RequestLoop;
 
 /// A client may poll an idle topic quickly, or retry quickly during a fault. The loop is a bug only

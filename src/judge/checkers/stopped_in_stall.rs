@@ -1,11 +1,11 @@
 //! An application ends its own stalls. If a step stops it first, its recovery was not seen.
 
 use super::{BugEvidence, StallSegment};
+use crate::causes::Cause;
+use crate::causes::Why;
 use crate::clock::SECOND_US;
 use crate::digits::seconds;
 use crate::ids::AccessEvent;
-use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
 
 /// A correct client has resumed within this time once the cluster can serve it.
 const STALLED_FOR_US: i64 = 10_000_000;

@@ -1,9 +1,9 @@
 //! Each checker on constructed counts of a broken client, and on similar harmless ones.
 
 use super::*;
+use crate::causes::Cause;
+use crate::causes::{Origin, Reason, Why};
 use crate::ids::PartitionIndex;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, Reason, Why};
 use crate::record::apps::{ProcessState, Resources, WireCounts};
 use crate::record::layer_events::Layer;
 

@@ -75,20 +75,20 @@ pub(super) struct Replay {
     pub(super) value_bytes: u64,
 }
 
-impl FileFormat {
-    fn hint(self) -> &'static str {
-        match self {
-            Self::Json => "fix the record, or set `format = \"lines\"` to send each line as it is",
-            Self::Kcat => {
-                "use the output of `kcat -J`, or set `format = \"json\"` to send each record whole"
-            }
-            Self::Console => {
-                "remove what is not a record, dump values that span lines with `kcat -J`, or set \
-                 `format = \"lines\"`"
-            }
-            Self::Csv => "fix the row, or set `format = \"lines\"` to send each line as it is",
-            Self::Lines | Self::Base64 => "write one value on each line",
+fn hint(format: FileFormat) -> &'static str {
+    match format {
+        FileFormat::Json => {
+            "fix the record, or set `format = \"lines\"` to send each line as it is"
         }
+        FileFormat::Kcat => {
+            "use the output of `kcat -J`, or set `format = \"json\"` to send each record whole"
+        }
+        FileFormat::Console => {
+            "remove what is not a record, dump values that span lines with `kcat -J`, or set \
+                 `format = \"lines\"`"
+        }
+        FileFormat::Csv => "fix the row, or set `format = \"lines\"` to send each line as it is",
+        FileFormat::Lines | FileFormat::Base64 => "write one value on each line",
     }
 }
 
@@ -159,7 +159,7 @@ impl Replay {
             bytes_max,
             value_bytes,
         };
-        replay.scan(path, format.hint(), |position, stored| {
+        replay.scan(path, hint(format), |position, stored| {
             match format {
                 FileFormat::Json => check_json(&stored.value)?,
                 FileFormat::Kcat if stated.is_none() => {

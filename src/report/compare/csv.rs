@@ -13,7 +13,7 @@ use crate::analyze::compare::results::{
 };
 use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
-use crate::judge::cause::code;
+use crate::causes::code;
 use crate::ordering::{CollectTree, Order};
 use crate::record::files::{TableWriter, cell};
 

@@ -11,8 +11,8 @@ use super::data::{BANDS_MAX, Band, bands};
 use super::sections::Input;
 use super::table::{more, truncated};
 use crate::analyze::groups::model::{ConsumerGroup, History, length_ms};
+use crate::causes::code;
 use crate::digits::{grouped, span_ms};
-use crate::judge::cause::code;
 use crate::ordering::CollectTree;
 use crate::record::groups::Sample;
 

@@ -12,8 +12,9 @@ use crate::analyze::explanation::model::Advice;
 use crate::analyze::findings::ExpectationFinding;
 use crate::analyze::problems::{Kind, Problem, ProblemObservation};
 use crate::digits::{capitalize, moment_ms};
-use crate::report::problem::timed_command;
-use crate::report::problem::{Detail, instruction, worst};
+use crate::report::problem::{
+    Detail, cause_sentence, instruction, shown_observations, timed_command, worst,
+};
 use crate::report::text::by_setting;
 
 /// Further ones are folded.
@@ -102,8 +103,8 @@ pub(super) fn shows(app: &App, problems: &[Problem]) -> bool {
 }
 
 pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Markup) -> Markup {
-    let shown = problem.shown_observations(Detail::BRIEF);
-    let all = problem.shown_observations(Detail::FULL);
+    let shown = shown_observations(problem, Detail::BRIEF);
+    let all = shown_observations(problem, Detail::FULL);
     let rows = |observations: &[ProblemObservation]| {
         html! {
             @for observation in observations {
@@ -118,7 +119,7 @@ pub(in crate::report) fn block(problem: &Problem, has_effect: bool, chart: &Mark
                 @if has_effect { h3 { (with_code(&capitalize(&problem.effect))) } }
                 dl {
                     (rows(&shown))
-                    @if let Some(cause) = problem.cause_sentence() {
+                    @if let Some(cause) = cause_sentence(problem) {
                         dt { b { "Cause" } } dd { (with_code(&cause)) }
                     }
                     @for advice in first_fix { (fix(advice)) }

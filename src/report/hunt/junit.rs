@@ -3,15 +3,15 @@
 
 use super::Problems;
 use crate::analyze::findings::Verdict;
-use crate::analyze::problems::Problem;
 use crate::hunt::{FaultCoverage, FaultResult, Finding, Summary};
 use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
+use crate::report::problem::one_line;
 
 pub(crate) fn junit(summary: &Summary, problems: &Problems) -> String {
     let message = |finding: &Finding| {
         let detail = problems
             .of(finding)
-            .map_or_else(|| finding.detail.clone(), Problem::one_line);
+            .map_or_else(|| finding.detail.clone(), one_line);
         format!(
             "{}\n{detail}\n{} Plan: {}",
             finding.description,

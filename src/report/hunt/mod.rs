@@ -10,7 +10,7 @@ use std::path::Path;
 pub(crate) use self::html::html;
 pub(crate) use self::junit::junit;
 pub(crate) use self::problems::Problems;
-use super::problem::{Detail, indented};
+use super::problem::{Detail, block_lines, indented};
 use super::text::style::Style;
 use crate::digits::{capitalize, counted, listed, shell_quote};
 use crate::hunt::{FaultResult, Finding, Summary};
@@ -137,7 +137,8 @@ pub(crate) fn text(summary: &Summary, problems: &Problems, folder: &Path, colour
     let block = |finding: &Finding| {
         let problem = problems.of(finding).into_iter();
         let lines = problem.flat_map(|problem| {
-            indented("", &capitalize(&problem.effect), INDENT).chain(problem.lines(Detail::BRIEF))
+            indented("", &capitalize(&problem.effect), INDENT)
+                .chain(block_lines(problem, Detail::BRIEF))
         });
         Vec::from_iter(lines.chain([format!(
             "{:INDENT$}{}  {}",

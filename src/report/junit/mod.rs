@@ -11,7 +11,7 @@ use std::path::Path;
 
 use self::cases::{ERROR, FAILURE};
 use self::xml::Element;
-use super::problem::Detail;
+use super::problem::{Detail, block_lines};
 use super::summary::{Summary, View};
 use super::text::Place;
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
@@ -166,7 +166,7 @@ fn case(plan: &str, check: &CheckFinding, findings: &Findings) -> Element {
     let blocks = Vec::from_iter(problems.iter().flat_map(|problem| {
         [problem.effect.clone()]
             .into_iter()
-            .chain(problem.lines(Detail::FULL))
+            .chain(block_lines(problem, Detail::FULL))
     }));
     let failure = Element::new(kind)
         .attribute("message", message)

@@ -18,6 +18,7 @@ use crate::analyze::verdict::{
 };
 use crate::masking::Masked;
 use crate::model::suite::FaultSet;
+use crate::report::problem::one_line;
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the name, the action, and which
 /// top-level step with that action it is, or `None` for all.
@@ -355,7 +356,7 @@ impl RunFile {
         self.problems
             .iter()
             .find(is_own)
-            .map_or_else(|| reason.to_owned(), Problem::one_line)
+            .map_or_else(|| reason.to_owned(), one_line)
     }
 
     /// The crashes of the instances that the application was started with, and those of an instance

@@ -6,7 +6,7 @@ use crate::analyze::apps::exposure::Exposure;
 use crate::analyze::findings::Verdict;
 use crate::analyze::problems::{Kind, Problem};
 use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
-use crate::report::problem::Detail;
+use crate::report::problem::{Detail, block_lines};
 
 type Case = cases::Case<'static>;
 
@@ -33,7 +33,7 @@ fn cases(app: &AppScore, blocks: &[Problem]) -> Vec<Case> {
         .filter(|block| block.kind == Kind::Lost && block.concerns(&app.name))
     {
         losses.push(block.effect.clone());
-        losses.extend(block.lines(Detail::FULL));
+        losses.extend(block_lines(block, Detail::FULL));
     }
     let untrusted = || Some((ERROR, app.unknown.join("\n")));
     let lost = match app.lost {

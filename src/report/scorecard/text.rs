@@ -4,7 +4,7 @@ use super::Scorecard;
 use super::tables::LEGEND;
 use crate::digits::capitalize;
 use crate::report::markdown::{self, escape};
-use crate::report::problem::Detail;
+use crate::report::problem::{Detail, block_lines, block_markdown};
 use crate::report::text::format::wrapped_strictly;
 use crate::report::text::style::Style;
 use crate::report::text::table::{WIDTH, push_section};
@@ -25,7 +25,7 @@ impl Scorecard {
                         .map(|line| style.heading(line)),
                 );
             }
-            lines.extend(block.lines(Detail::BRIEF));
+            lines.extend(block_lines(&block, Detail::BRIEF));
         }
         lines.push(String::new());
         lines.extend(wrapped_strictly(&self.subtitle(), WIDTH));
@@ -73,7 +73,10 @@ impl Scorecard {
         );
         for block in self.blocks() {
             text += &format!("\n## {}\n", escape(&capitalize(&block.effect)));
-            for lines in block.markdown().iter().filter(|lines| !lines.is_empty()) {
+            for lines in block_markdown(&block)
+                .iter()
+                .filter(|lines| !lines.is_empty())
+            {
                 text += &format!("\n{}\n", lines.join("\n"));
             }
         }

@@ -4,8 +4,8 @@ use super::head::or_dash;
 use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
 use crate::analyze::groups::model::{ConsumerGroup, length_ms};
+use crate::causes::code;
 use crate::digits::{grouped, moment_ms, span_ms};
-use crate::judge::cause::code;
 use crate::record::files::{cell, millis};
 
 /// Maximum number of rebalances listed per group. `group-rebalances.csv` has them all.

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::cluster::runtime::{Capability, Operation};
-use crate::cluster::{GuestHost, SavedLogs};
 use crate::fault::fake::FakeCluster;
 use crate::model::ClusterConfig;
 use crate::ui::Style;
@@ -16,11 +15,6 @@ pub(crate) struct FakeRuntime<'a>(
     pub(crate) &'a (dyn Fn() + Sync),
 );
 
-fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Operation<'static, T> {
-    cluster.calls.lock().unwrap().push(call.to_owned());
-    Box::pin(async { Ok(value) })
-}
-
 impl Runtime for FakeRuntime<'_> {
     fn supports(&self, _: &ClusterConfig, capability: Capability) -> bool {
         self.0.supports(capability)
@@ -32,46 +26,14 @@ impl Runtime for FakeRuntime<'_> {
         _: &UpOptions,
     ) -> Operation<'_, Arc<dyn Deployment>> {
         self.1();
-        record(&self.0, "start", Arc::clone(&self.0) as _)
+        self.0.record("start", Arc::clone(&self.0) as _)
     }
     fn attach(
         &self,
         _: &ClusterConfig,
         _: &UpOptions,
     ) -> Operation<'_, Option<Arc<dyn Deployment>>> {
-        record(&self.0, "attach", None)
-    }
-}
-
-impl Deployment for FakeCluster {
-    fn supports(&self, capability: Capability) -> bool {
-        capability == Capability::Restart
-    }
-    fn versions(&self) -> Vec<(String, String)> {
-        Vec::new()
-    }
-    fn guests(&self) -> Option<GuestHost> {
-        None
-    }
-    fn kept_as(&self) -> Option<&RunId> {
-        None
-    }
-    fn is_attached(&self) -> bool {
-        false
-    }
-    fn reset(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, ()> {
-        record(self, "reset", ())
-    }
-    fn collect_logs(&self, _: &std::path::Path) -> Operation<'_, SavedLogs> {
-        record(self, "logs", SavedLogs::default())
-    }
-    fn teardown(&self) -> Operation<'_, ()> {
-        Box::pin(async {
-            record(self, "teardown", ()).await?;
-            self.teardown_error.map_or(Ok(()), |reason| {
-                Err(ClusterError::unusable(reason.to_owned()))
-            })
-        })
+        self.0.record("attach", None)
     }
 }
 

@@ -398,7 +398,7 @@ mod tests {
     use crate::analyze::Analysis;
     use crate::analyze::groups::model::History;
     use crate::analyze::incident::advice::Proven;
-    use crate::judge::cause::Cause;
+    use crate::causes::Cause;
 
     const PLAN: &str = r#"
 name = "sample"

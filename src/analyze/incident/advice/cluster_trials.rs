@@ -7,8 +7,8 @@ use crate::analyze::settings::{
     HEARTBEAT_INTERVAL, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_LAG, UNCLEAN_ELECTIONS,
     property,
 };
+use crate::causes::Why;
 use crate::ids::{BrokerId, GroupProtocol};
-use crate::judge::segment::Why;
 use crate::model::{Layout, Replication};
 use crate::record::steps::InternalTopic;
 

@@ -161,7 +161,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::judge::cause::code;
+    use crate::causes::code;
 
     fn app(clients: &[(Option<&str>, &str, &str)]) -> App {
         let client = |(software, version, id): &(Option<&str>, &str, &str)| Client {

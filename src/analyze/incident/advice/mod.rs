@@ -23,9 +23,9 @@ use crate::analyze::apps::model::App;
 use crate::analyze::explanation::model::{Advice, Mechanism};
 use crate::analyze::groups::model::GroupTotals;
 use crate::analyze::settings::Property;
+use crate::causes::Cause;
+use crate::causes::Why;
 use crate::ids::{BrokerId, StepNumber, TopicPartition};
-use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
 use crate::model::EngineKind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use super::Setting::{Client, Common, OfLibrary};
 use super::{Rule, client_trials, cluster_trials};
 use crate::analyze::explanation::model::Mechanism;
 use crate::analyze::incident::damage::model::DamageCause;
-use crate::judge::cause::Cause;
-use crate::judge::segment::Why;
+use crate::causes::Cause;
+use crate::causes::Why;
 use crate::model::EngineKind::{Librdkafka, Native};
 
 pub(super) const RULES: &[Rule] = &[

@@ -8,9 +8,9 @@ use super::failures::{self, DIRECTORY_REPORTED_US, FailureEvidence, ReplicaFailu
 use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::LeaderAndIsr;
 use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
+use crate::causes::Cause;
+use crate::causes::{Origin, OutageSegment, Reason, Why, reason};
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::ordering::{CollectTree, Order};
 use crate::record::layer_events::Layer;
 

@@ -9,10 +9,10 @@ use crate::analyze::evidence::proof::UNOBSERVED;
 use crate::analyze::layers::clients::{BatchError, OUT_OF_ORDER};
 use crate::analyze::layers::log_ends::AppendProgress;
 use crate::analyze::layers::stuck;
+use crate::causes::Cause;
+use crate::causes::{Origin, Reason, Why, reason};
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, Reason, Why, reason};
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::layer_events::Layer;
 

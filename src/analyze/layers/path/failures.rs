@@ -9,10 +9,10 @@ use crate::analyze::layers::Layers;
 use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::{ChangeKind, EventKind, PartitionChange};
 use crate::analyze::settings::{QUORUM_FETCH_TIMEOUT, REPLICA_LAG, Settings};
+use crate::causes::Cause;
+use crate::causes::{Origin, Why};
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, Why};
 use crate::ordering::CollectTree;
 use crate::record::step::StepLedger;
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::Wait;
 use crate::analyze::layers::index::ProducerKey;
-use crate::judge::segment::OutageSegment;
+use crate::causes::OutageSegment;
 use crate::ordering::Order;
 
 /// A fault blocks many partitions in the same way, so each distinct block is kept once.

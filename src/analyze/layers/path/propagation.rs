@@ -11,10 +11,10 @@ use crate::analyze::layers::caches::Serving;
 use crate::analyze::layers::clients::{CompletedRequest, Discovery, OUT_OF_ORDER};
 use crate::analyze::layers::index::ProducerKey;
 use crate::analyze::layers::log::{ChangeKind, PartitionChange};
+use crate::causes::Cause;
+use crate::causes::{Origin, OutageSegment, Reason, Why, reason};
 use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
-use crate::judge::cause::Cause;
-use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::record::apps::app_of_reader;
 use crate::record::layer_events::Layer;
 

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{assert_links_resolve, data, markup, page_with};
 use crate::analyze::explanation::model::{Advice, CauseSegment, Change, ChangeKind};
 use crate::analyze::incident::model::Incident;
-use crate::judge::cause::Cause;
+use crate::causes::Cause;
 use crate::record::sample::scenarios::killed;
 
 /// Numbered copies, each with a longer outage than the one before.
