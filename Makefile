@@ -8,8 +8,10 @@ CONFORMANCE_FLAGS ?=
 # What "make demo" runs. At the plan's own rate, an unoptimised generator and the JIT compilers of three brokers overload two slow cores.
 PLAN ?= plans/rolling-restart.toml --set producers.steady.rate=5/s --set cluster.config.opts=-XX:TieredStopAtLevel=1
 CARGO_TEST_FLAGS ?=
-# Selects tests by name, e.g. make unit ONLY=analyze::incident or make test-live ONLY=security.
+# Selects tests by name, e.g. make it ONLY=guards or make test-live ONLY=security.
 ONLY ?=
+# The folder in crates/ whose unit tests "make unit" runs, e.g. make unit CRATE=analysis ONLY=incident.
+CRATE ?=
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
 # Where "make bench" writes, and what its paired runs, its sink and its many producers get beside their defaults, e.g. --rounds 1.
@@ -23,9 +25,11 @@ TORTURE_FLAGS ?=
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
 # For "make demo", "make build" and the tests without Docker. CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for
 # a C++ compiler and OpenSSL.
-CARGO_FEATURES ?= --all-features
-FEATURES := $(or $(CARGO_FEATURES),--no-default-features)
+CARGO_FEATURES ?= librdkafka,zstd
+FEATURES := --no-default-features --features '$(CARGO_FEATURES)'
 FUZZ_SECONDS ?= 60
+# More for the "cargo install" of "make install-packages", such as --root DIRECTORY.
+INSTALL_FLAGS ?=
 # The default of --worker-image in the binary of "make dist".
 WORKER_IMAGE ?=
 
@@ -42,12 +46,13 @@ SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
 # The demo and the tests share their dependencies. Without these flags, librdkafka is optimised in every profile.
 # A build machine compiles once, so incremental compilation would only cost it time and memory.
 DEV := CFLAGS='$(or $(CFLAGS),-O0 -g0)' CXXFLAGS='$(or $(CXXFLAGS),-O0 -g0)' CARGO_INCREMENTAL=$(or $(CARGO_INCREMENTAL),$(if $(CI),0,1))
-# The library is compiled once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
-OPTIMISED := $(DEV) RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
+# With CLIPPY=1, clippy compiles the tests. "cargo clippy" would compile every dependency a second time.
+TEST_BUILD := $(DEV) $(if $(CLIPPY),RUSTC_WORKSPACE_WRAPPER=clippy-driver CLIPPY_ARGS=-Dwarnings)
 # Many tests wait for timeouts, so one thread per core would leave it idle.
-TEST := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 3))} $(OPTIMISED) cargo test $(LOCKED) $(FEATURES)
+CARGO_TEST := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$(($$(nproc) + 3))} $(TEST_BUILD) cargo test $(LOCKED)
+TEST := $(CARGO_TEST) $(FEATURES)
 # A thread for each test: live tests queue for the machine themselves.
-LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
+LIVE := $(TEST_BUILD) cargo test $(LOCKED) --test live -- --test-threads 64 $(SKIP_ROOT)
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
   operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
@@ -69,8 +74,8 @@ BENCH := $(TARGET)/release/examples/bench
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/action scripts/build-estimate scripts/dist scripts/same-features \
+BASH_SCRIPTS := .ci/run scripts/setup scripts/kubernetes \
+  scripts/action scripts/build-estimate scripts/dist scripts/install-packages scripts/same-features \
   images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
@@ -92,9 +97,7 @@ help:
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
 	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
-# These settings lower the compiler's peak memory.
-	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES) \
-	  $(addprefix --config profile.dev.package.kafka-chaos.,codegen-units=256 debug-assertions=false)
+	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES)
 	@$(if $(filter file,$(origin PLAN)),,echo 'demo: this build is not optimised, so a high rate can end UNKNOWN; "make build" gives a fast one')
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
@@ -141,7 +144,7 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 
 .PHONY: test-build
 test-build: c-toolchain
-	$(OPTIMISED) cargo test $(LOCKED) --all-features --no-run --lib --bins --test '*' --bench '*' --examples
+	$(TEST_BUILD) cargo test $(LOCKED) --no-run --lib --bins --test '*' --bench '*' --examples
 
 .PHONY: live-setup
 live-setup:
@@ -160,8 +163,8 @@ quick: c-toolchain ## run the tests that do not need Docker, apart from the slow
 	$(TEST) $(CARGO_TEST_FLAGS) --test it -- $(addprefix --skip ,$(LONG_IT)) $(SKIP_ROOT)
 
 .PHONY: unit
-unit: c-toolchain ## run the library's unit tests, e.g. make unit ONLY=analyze::incident
-	$(TEST) --lib -- $(ONLY)
+unit: c-toolchain ## run the unit tests of all crates or of one, e.g. make unit CRATE=analysis ONLY=incident
+	$(if $(CRATE),$(CARGO_TEST) --profile dev --package kafka-chaos-$(CRATE) $(if $(CARGO_FEATURES),--all-features),$(TEST)) --lib -- $(ONLY)
 
 .PHONY: it
 it: c-toolchain ## run the integration tests that do not need Docker, e.g. make it ONLY=guards
@@ -171,6 +174,10 @@ it: c-toolchain ## run the integration tests that do not need Docker, e.g. make 
 build: c-toolchain ## build the release binary
 	cargo build --release $(LOCKED) $(FEATURES)
 
+.PHONY: install-packages
+install-packages: c-toolchain ## install chaos from the packages that "cargo package --workspace" writes
+	scripts/install-packages $(TARGET) $(INSTALL_FLAGS)
+
 .PHONY: dist
 dist: c-toolchain ## pack a static binary and its licences into target/dist; needs musl-gcc
 	CHAOS_DEFAULT_WORKER_IMAGE='$(WORKER_IMAGE)' scripts/dist $(TARGET)
@@ -179,7 +186,7 @@ dist: c-toolchain ## pack a static binary and its licences into target/dist; nee
 bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (about two hours)
 	scripts/setup examples
 	examples/build franz-go-bench java
-	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
+	cargo build --release $(LOCKED) --bin chaos --example bench
 	$(BENCH) about --command '$(strip make bench $(MAKEOVERRIDES))' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
@@ -187,8 +194,8 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	$(BENCH) scale --kafka $(KAFKA) --out $(BENCH_OUT)
 	$(BENCH) commands --kafka $(KAFKA) --out $(BENCH_OUT)
 	rm -rf $(TARGET)/criterion
-	cargo bench $(LOCKED) --all-features --bench snapshot_swap -- --out $(abspath $(BENCH_OUT))
-	cargo bench $(LOCKED) --all-features --bench send_path --bench record_batch --bench metadata_merge --bench recorder -- \
+	cargo bench $(LOCKED) --bench snapshot_swap -- --out $(abspath $(BENCH_OUT))
+	cargo bench $(LOCKED) --bench send_path --bench record_batch --bench metadata_merge --bench recorder -- \
 	  $(CRITERION_FLAGS)
 	$(BENCH) micro --criterion $(TARGET)/criterion --out $(BENCH_OUT)
 	$(BENCH) page --out $(BENCH_OUT)
@@ -197,13 +204,13 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (about an hour)
 	scripts/setup examples
 	examples/build franz-go-bench java
-	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
+	cargo build --release $(LOCKED) --bin chaos --example bench
 	$(BENCH) about --command '$(strip make bench-sink $(MAKEOVERRIDES))' --part sink --out $(BENCH_OUT)
 	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_SINK_FLAGS)
 
 .PHONY: bench-commands
 bench-commands: setup ## time five commands at the usual size and at ten times that; rewrites results/bench/commands.csv (5 minutes)
-	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
+	cargo build --release $(LOCKED) --bin chaos --example bench
 	$(BENCH) about --command '$(strip make bench-commands $(MAKEOVERRIDES))' --part commands --out $(BENCH_OUT)
 	$(BENCH) commands --kafka $(KAFKA) --out $(BENCH_OUT)
 	$(BENCH) page --out $(BENCH_OUT)
@@ -222,7 +229,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (40 minutes per version)
 	scripts/setup all $(KAFKA_TEST_VERSIONS)
 	scripts/setup java $(KAFKA_TEST_VERSIONS)
-	cargo build --release $(LOCKED) --all-features --bin chaos --example conformance
+	cargo build --release $(LOCKED) --bin chaos --example conformance
 	$(dir $(CHAOS))examples/conformance --chaos $(CHAOS) $(CONFORMANCE_FLAGS)
 
 RESULTS := $(TARGET)/release/examples/results
@@ -264,7 +271,7 @@ results-settings: setup build ## test the fixes for eight client libraries; rewr
 
 .PHONY: pages
 pages: c-toolchain ## generate the pages in results/ again from the data beside them, without measuring
-	CHAOS_WRITE_PAGES=1 $(OPTIMISED) cargo test $(LOCKED) --all-features --lib --examples the_published_
+	CHAOS_WRITE_PAGES=1 $(TEST_BUILD) cargo test $(LOCKED) --lib --examples the_published_
 	python3 -B examples/settings/page.py >docs/client-settings.md
 
 # As cargo-fuzz does it, with the stable compiler; --target keeps build scripts as they are.
@@ -282,10 +289,10 @@ fuzz: c-toolchain ## fuzz the response decoders, the proxy, the readers of recor
 
 .PHONY: lint
 lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and without features, and rustdoc
-	$(DEV) cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
-	$(DEV) cargo clippy $(LOCKED) --all-features --test live -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --all-targets -- -D warnings
+	$(DEV) cargo clippy $(LOCKED) --test live -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
-	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
+	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --lib --no-deps --quiet
 
 .PHONY: lint-format
 lint-format:

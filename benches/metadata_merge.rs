@@ -7,14 +7,12 @@ mod support;
 
 use std::hint::black_box;
 
+use chaos_common::clock::Moment;
+use chaos_common::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::core::metadata::{Accepted, MetadataMachine, UpdateRequest};
+use chaos_kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 use criterion::{BatchSize, BenchmarkId, Criterion, criterion_group, criterion_main};
-use kafka_chaos::clock::Moment;
-use kafka_chaos::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::core::metadata::{Accepted, MetadataMachine, UpdateRequest};
-use kafka_chaos::kafka::wire::producer_messages::{
-    DecodedMetadata, DecodedPartition, DecodedTopic,
-};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 

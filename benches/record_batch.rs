@@ -5,10 +5,10 @@
 
 use std::hint::black_box;
 
+use chaos_kafka::wire::batch::{BatchBuilder, Packing};
+use chaos_kafka::wire::compression::Codec;
+use chaos_kafka::wire::headers::Headers;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use kafka_chaos::kafka::wire::batch::{BatchBuilder, Packing};
-use kafka_chaos::kafka::wire::compression::Codec;
-use kafka_chaos::kafka::wire::headers::Headers;
 
 const VALUE: [u8; 100] = [7; 100];
 

@@ -8,14 +8,14 @@ mod support;
 use std::hint::black_box;
 use std::sync::Arc;
 
+use chaos_audit::Ledger;
+use chaos_common::clock::Moment;
+use chaos_common::ids::{PartitionIndex, ProducerIndex, TopicName};
+use chaos_engine::recorder::{ClientRecorder, GroupRecorder, mark};
+use chaos_kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
+use chaos_model::ProducerSpec;
+use chaos_recording::channel::{self, EventSource};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use kafka_chaos::audit::Ledger;
-use kafka_chaos::clock::Moment;
-use kafka_chaos::engine::recorder::{ClientRecorder, GroupRecorder, mark};
-use kafka_chaos::ids::{PartitionIndex, ProducerIndex, TopicName};
-use kafka_chaos::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
-use kafka_chaos::model::ProducerSpec;
-use kafka_chaos::record::channel::{self, EventSource};
 
 /// The number of records in a large batch.
 const RECORDS_MAX: u64 = 9_000;
@@ -32,7 +32,7 @@ const EVENTS_MAX: usize = 1_024;
 fn group() -> ProducerSpec {
     let text = "name = 'bench'\n[[topic]]\nname = 'orders'\npartitions = 6\nreplication = \
                 1\n[[producers]]\nname = 'native'\ntopics = ['orders']\nrate = 'max'\n";
-    kafka_chaos::plan::read("bench", text)
+    chaos_plan::read("bench", text)
         .unwrap()
         .plan
         .producers

@@ -13,15 +13,15 @@ use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::sync::Arc;
 
+use chaos_common::clock::{Clock, Moment};
+use chaos_engine::{BURSTS_PER_TURN, RECORDS_PER_BURST};
+use chaos_kafka::core::accumulator::{Accumulator, Append, Appended};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::core::partitioner::partition_of_key;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver, RecordTag};
+use chaos_kafka::net::producer::{Producer, Record, TrySendError};
+use chaos_kafka::wire::headers::Headers;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::engine::{BURSTS_PER_TURN, RECORDS_PER_BURST};
-use kafka_chaos::kafka::core::accumulator::{Accumulator, Append, Appended};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::core::partitioner::partition_of_key;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, RecordTag};
-use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
-use kafka_chaos::kafka::wire::headers::Headers;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) fn published(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("results")
-        .join(name)
+    // The tests of the root package and of a crate below it include this file.
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let root = folders.find(|folder| folder.join("Cargo.lock").exists());
+    root.expect("it is a checkout").join("results").join(name)
 }
 
 pub(crate) fn assert_current(path: &Path, generated: &str) {

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v5
       - name: Check that the tag names this version, and that cargo-binstall can find the release
         run: |
-          cargo metadata --no-deps --format-version 1 | jq '.packages[0] | {version, repository}' | tee package.json
+          cargo metadata --no-deps --format-version 1 | jq '.packages[] | select(.name == "kafka-chaos") | {version, repository}' | tee package.json
           test "$(jq --raw-output .version package.json)" = "${GITHUB_REF_NAME#v}"
           test "$(jq --raw-output .repository package.json)" = "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - id: name

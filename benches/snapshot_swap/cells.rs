@@ -4,8 +4,8 @@
 use std::sync::{Arc, Mutex, RwLock};
 
 use arc_swap::ArcSwap;
-use kafka_chaos::ids::TopicName;
-use kafka_chaos::kafka::metadata::{Snapshot, SnapshotCell};
+use chaos_common::ids::TopicName;
+use chaos_kafka::metadata::{Snapshot, SnapshotCell};
 use left_right::{Absorb, ReadHandle, WriteHandle};
 use rustc_hash::FxHashMap;
 use tokio::sync::watch;
@@ -218,7 +218,7 @@ struct JavaSend {
 
 impl JavaSend {
     fn new(first: Arc<Snapshot>) -> Self {
-        let topic = TopicName::from(crate::support::cluster::TOPIC);
+        let topic = TopicName::from(crate::cluster::TOPIC);
         Self {
             expiries: Mutex::new(FxHashMap::from_iter([(topic.clone(), 0)])),
             topic,

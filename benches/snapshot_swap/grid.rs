@@ -11,7 +11,7 @@ use crate::cells::{STRATEGIES, Strategy, baseline};
 use crate::measure::{Reads, last_reference_drop_ns, reads_under_swaps, visibility_delays};
 use crate::stats::Spread;
 use crate::swap_rows::{self, DROP, OURS, READERS, READS, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
-use crate::{snapshots, support};
+use crate::{cluster, snapshots};
 
 const PARTITIONS: [i32; 3] = [10, 1_000, 100_000];
 const SWAPS_PER_SECOND: [u32; 3] = [0, 10, SWAPS_PER_SECOND_MAX];
@@ -127,8 +127,8 @@ fn measure_all(
             }
         }
     }
-    let next = Arc::new(support::cluster::snapshot(1, 2));
-    let took_ns = last_reference_drop_ns(support::cluster::snapshot(partitions, 1), next);
+    let next = Arc::new(cluster::snapshot(1, 2));
+    let took_ns = last_reference_drop_ns(cluster::snapshot(partitions, 1), next);
     rows.push(row(
         DROP,
         Case {

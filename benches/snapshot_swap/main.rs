@@ -13,6 +13,9 @@
 )]
 
 mod cells;
+#[path = "../support/cluster.rs"]
+#[allow(dead_code, reason = "shared with the other benchmarks")]
+mod cluster;
 mod grid;
 mod measure;
 #[path = "../../tools/stats.rs"]
@@ -23,8 +26,6 @@ mod measure;
 )]
 mod stats;
 mod summary;
-#[path = "../support/mod.rs"]
-mod support;
 #[path = "../../tools/swap_rows.rs"]
 #[allow(
     dead_code,
@@ -34,7 +35,7 @@ mod swap_rows;
 
 use std::sync::Arc;
 
-use kafka_chaos::kafka::metadata::Snapshot;
+use chaos_kafka::metadata::Snapshot;
 
 /// The number of snapshots that the writer cycles through.
 const POOL: u64 = 16;
@@ -42,9 +43,9 @@ const POOL: u64 = 16;
 /// Returns the initial snapshot and its successors. They share their topics, as a client's
 /// consecutive snapshots do.
 fn snapshots(partitions: i32) -> (Arc<Snapshot>, Vec<Arc<Snapshot>>) {
-    let first = Arc::new(support::cluster::snapshot(partitions, 1));
+    let first = Arc::new(cluster::snapshot(partitions, 1));
     let pool = (2..2 + POOL)
-        .map(|version| Arc::new(support::cluster::again(&first, version)))
+        .map(|version| Arc::new(cluster::again(&first, version)))
         .collect();
     (first, pool)
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Barrier};
 use std::thread;
 use std::time::Duration;
 
-use kafka_chaos::kafka::metadata::{Snapshot, SnapshotCell};
+use chaos_kafka::metadata::{Snapshot, SnapshotCell};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::cells::{Handles, Publish, ReadMany};
@@ -172,7 +172,7 @@ pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u3
         all_ready.wait();
         let first = template.update_version.0 + 1;
         let delays = (first..first + u64::from(swaps)).map(|version| {
-            let next = Arc::new(crate::support::cluster::again(template, version));
+            let next = Arc::new(crate::cluster::again(template, version));
             let begin = nanoseconds(ClockId::Monotonic);
             writer.publish(next);
             while seen

@@ -4,15 +4,15 @@
 use std::future::Future;
 use std::io;
 
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::kafka::net::connector::Connector;
+use chaos_common::ids::HostPort;
+use chaos_kafka::net::connector::Connector;
 use kafka_protocol::messages::{
     ApiKey, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProducerId,
 };
 use tokio::io::DuplexStream;
 
 use super::cluster::TOPIC;
-use super::fake_broker::{Call, Reply, messages, serve};
+use chaos_fake_broker::{Call, Reply, messages, serve};
 
 /// The buffer size in each direction.
 const PIPE_BYTES: usize = 1 << 20;
@@ -79,6 +79,6 @@ pub(crate) fn bootstrap() -> Vec<HostPort> {
     vec![HostPort::new("in-memory", 9092)]
 }
 
-pub(crate) fn topic() -> kafka_chaos::ids::TopicName {
-    kafka_chaos::ids::TopicName::from(TOPIC)
+pub(crate) fn topic() -> chaos_common::ids::TopicName {
+    chaos_common::ids::TopicName::from(TOPIC)
 }

@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
-use kafka_chaos::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicName, UpdateVersion};
-use kafka_chaos::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView};
+use chaos_common::ids::{
+    BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicName, UpdateVersion,
+};
+use chaos_kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView};
 
 pub(crate) const TOPIC: &str = "orders";
 

@@ -8,5 +8,3 @@
 
 pub(crate) mod broker;
 pub(crate) mod cluster;
-#[path = "../../tests/support/fake_broker/mod.rs"]
-mod fake_broker;

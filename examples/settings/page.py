@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from programs import EXAMPLES
 
 ROOT = EXAMPLES.parent
-LIBRARIES = tomllib.loads((ROOT / "src/analyze/incident/advice/libraries.toml").read_text())["library"]
+LIBRARIES = tomllib.loads((ROOT / "crates/analysis/src/incident/advice/libraries.toml").read_text())["library"]
 
 
 class Mechanism(NamedTuple):

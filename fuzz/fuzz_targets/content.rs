@@ -4,5 +4,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
-    let _ = kafka_chaos::load::fuzz_content(data);
+    let _ = chaos_load::fuzz_content(data);
 });

@@ -4,5 +4,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
-    let _ = kafka_chaos::record::fuzz_log(data);
+    let _ = chaos_recording::fuzz_log(data);
 });

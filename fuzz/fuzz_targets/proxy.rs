@@ -5,5 +5,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
-    let _ = kafka_chaos::kafka::proxy::fuzz(data);
+    let _ = chaos_kafka::proxy::fuzz(data);
 });

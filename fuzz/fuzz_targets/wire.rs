@@ -3,11 +3,11 @@
 #![no_main]
 
 use bytes::Bytes;
-use kafka_chaos::kafka::raft::image::Image;
-use kafka_chaos::kafka::raft::record::{ControlRecord, MetadataRecord};
-use kafka_chaos::kafka::wire::frame::{FrameReader, decode_response};
-use kafka_chaos::kafka::wire::log::next_batch;
-use kafka_chaos::kafka::wire::producer_messages::{
+use chaos_kafka::raft::image::Image;
+use chaos_kafka::raft::record::{ControlRecord, MetadataRecord};
+use chaos_kafka::wire::frame::{FrameReader, decode_response};
+use chaos_kafka::wire::log::next_batch;
+use chaos_kafka::wire::producer_messages::{
     decode_api_versions, decode_metadata, decode_produce,
 };
 use kafka_protocol::messages::{

@@ -3,10 +3,8 @@
 use std::path::Path;
 
 use super::command::CommandArgs;
-use crate::plan::command::{
-    command_app, command_topic, declared_topics, extendable, without_marks,
-};
-use crate::plan::{self, Scenario};
+use chaos_plan::Scenario;
+use chaos_plan::command::{command_app, command_topic, declared_topics, extendable, without_marks};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
@@ -25,7 +23,7 @@ pub(super) struct AppArgs {
 }
 
 pub(super) fn topic_name(text: &str) -> Result<String, String> {
-    crate::grammar::words::check_name(text).map(|()| text.to_owned())
+    chaos_config::grammar::words::check_name(text).map(|()| text.to_owned())
 }
 
 pub(super) fn planned_brokers(written: &toml::Table) -> usize {
@@ -43,7 +41,7 @@ pub(super) fn planned_brokers(written: &toml::Table) -> usize {
 impl AppArgs {
     /// The plan's text with the additions, unchecked. `brokers` is the size of an existing cluster.
     pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> anyhow::Result<String> {
-        let mut text = without_marks(&plan::text_of(path)?);
+        let mut text = without_marks(&chaos_plan::text_of(path)?);
         if !self.command.is_empty() {
             // From the root, paths are absolute, and so do not depend on the plan's directory.
             let keys = self.described.keys(None, Path::new("/"))?;

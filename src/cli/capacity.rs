@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use super::plan_args::PlanArgs;
 use super::{Exit, Globals, Output, UsageError, count};
-use crate::analyze::capacity::{Axis, Outcome, Search};
-use crate::clock::Clock;
-use crate::cluster::ClusterError;
-use crate::plan::Scenario;
-use crate::plan::scaling::Scaling;
-use crate::report::capacity as report;
-use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
 use crate::run::{self, DryRun, Prepared, Series, results_folder};
 use crate::ui::colour::Tone;
+use chaos_analysis::capacity::{Axis, Outcome, Search};
+use chaos_cluster::ClusterError;
+use chaos_common::clock::Clock;
+use chaos_plan::Scenario;
+use chaos_plan::scaling::Scaling;
+use chaos_report::capacity as report;
+use chaos_report::text::style::Style as TextStyle;
 
 /// Without `--to`, the load is doubled at most ten times.
 const GROWTH_MAX: u64 = 1_024;
@@ -117,7 +117,7 @@ impl Arguments {
             .iter()
             .map(|expectation| expectation.value)
             .collect();
-        let is_unoptimised = crate::record::run::low_opt_level().is_some();
+        let is_unoptimised = chaos_engine::low_opt_level().is_some();
         Ok(Search {
             plan: plan.name.clone(),
             raised,

@@ -10,12 +10,12 @@ use clap::Args;
 
 use super::Exit;
 use super::existing::BootstrapArgs;
-use crate::cluster::daemon::Daemon;
-use crate::cluster::existing::{self, CleanScope};
-use crate::cluster::inventory::{self, RunObjects};
-use crate::cluster::owner::Owner;
-use crate::cluster::temporary::Leftover;
-use crate::cluster::{ClusterError, RunId, janitor, remove};
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::existing::{self, CleanScope};
+use chaos_cluster::inventory::{self, RunObjects};
+use chaos_cluster::owner::Owner;
+use chaos_cluster::temporary::Leftover;
+use chaos_cluster::{ClusterError, RunId, janitor, remove};
 
 #[derive(Args, Debug)]
 #[command(after_help = "\

@@ -12,17 +12,17 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use super::{Exit, count};
-use crate::clock::Clock;
-use crate::cluster::daemon::Daemon;
-use crate::cluster::inventory::{self, Container, RunObjects};
-use crate::cluster::janitor::{self, Fate};
-use crate::cluster::{Cluster, DockerCluster, Progress, RunId, UpOptions, labels, remove};
-use crate::digits::joined;
-use crate::model::{ClusterConfig, Layout, NetworkMode};
-use crate::ordering::CollectTree;
-use crate::plan::{self, PlanError};
 use crate::run::Permissions;
 use crate::ui::colour::{Painter, Tone};
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::inventory::{self, Container, RunObjects};
+use chaos_cluster::janitor::{self, Fate};
+use chaos_cluster::{Cluster, DockerCluster, Progress, RunId, UpOptions, labels, remove};
+use chaos_common::clock::Clock;
+use chaos_common::digits::joined;
+use chaos_common::ordering::CollectTree;
+use chaos_model::{ClusterConfig, Layout, NetworkMode};
+use chaos_plan::PlanError;
 
 pub(super) const KAFKA_DEFAULT: &str = "4.3.0";
 /// Node memory and heap without a plan. These match the plan defaults.
@@ -224,7 +224,7 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
 /// The plan's cluster, or the one that the options describe.
 fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
     if let Some(path) = &args.plan {
-        let spec = plan::read_file(path)?.plan.cluster;
+        let spec = chaos_plan::read_file(path)?.plan.cluster;
         // No steps run here, so no broker joins later.
         return Ok(ClusterConfig {
             kafka: args.kafka.clone().unwrap_or(spec.kafka),
@@ -255,7 +255,7 @@ fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
         },
         ..ClusterConfig::default()
     };
-    crate::model::cluster::stored::decode(args.config.iter().cloned().collect_tree(), &mut spec);
+    chaos_model::cluster::stored::decode(args.config.iter().cloned().collect_tree(), &mut spec);
     Ok(spec)
 }
 
@@ -388,7 +388,7 @@ mod tests {
     use std::collections::HashMap;
 
     use super::*;
-    use crate::cluster::owner::Owner;
+    use chaos_cluster::owner::Owner;
 
     fn run(owner: &Owner) -> RunObjects {
         let labels = HashMap::from([

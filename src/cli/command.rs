@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::relative_paths::path_from;
-use crate::ids::SECURITY_PROTOCOLS;
-use crate::model::AllowedAddress;
-use crate::model::units::show_duration;
+use chaos_common::ids::SECURITY_PROTOCOLS;
+use chaos_model::AllowedAddress;
+use chaos_model::units::show_duration;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CommandArgs {
@@ -34,7 +34,7 @@ pub(super) struct CommandArgs {
         value_name = "ADDRESS",
         requires = "command",
         value_delimiter = ',',
-        value_parser = crate::grammar::words::allowed_address
+        value_parser = chaos_config::grammar::words::allowed_address
     )]
     allow_connect: Vec<AllowedAddress>,
     /// The command's security.protocol, such as SASL_SSL

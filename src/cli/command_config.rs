@@ -12,12 +12,12 @@ use anyhow::{Context as _, anyhow};
 
 use super::Output;
 use super::exit::UsageError;
-use crate::digits::joined;
-use crate::files;
-use crate::grammar::problem::list;
-use crate::kafka::net::security::Security;
-use crate::plan::config_files::ClientSettings;
-use crate::plan::foreign_config;
+use chaos_common::digits::joined;
+use chaos_common::files;
+use chaos_config::grammar::problem::list;
+use chaos_kafka::net::security::Security;
+use chaos_plan::config_files::ClientSettings;
+use chaos_plan::foreign_config;
 
 /// The size limit for the properties file and for each key or trust store.
 const FILE_BYTES_MAX: u64 = 4 << 20;

@@ -1,6 +1,6 @@
 //! The parser of every option that takes a count.
 
-use crate::model::units;
+use chaos_model::units;
 
 pub(super) fn between<T>(min: T, max: T) -> impl Fn(&str) -> Result<T, String> + Clone
 where

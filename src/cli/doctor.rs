@@ -12,13 +12,13 @@ use serde::Serialize;
 
 use super::Exit;
 use super::cluster::KAFKA_DEFAULT;
-use crate::cluster::daemon::Daemon;
-use crate::cluster::inventory::RunObjects;
-use crate::cluster::java_image::JavaImage;
-use crate::cluster::temporary::TemporaryDirectory;
-use crate::cluster::{ClusterError, image, inventory, janitor, ports};
-use crate::ordering::CollectTree;
 use crate::ui::colour::{Painter, Tone};
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::inventory::RunObjects;
+use chaos_cluster::java_image::JavaImage;
+use chaos_cluster::temporary::TemporaryDirectory;
+use chaos_cluster::{ClusterError, image, inventory, janitor, ports};
+use chaos_common::ordering::CollectTree;
 
 /// The API version of Docker 20.10, the oldest tested.
 const API_OLDEST: (u32, u32) = (1, 41);

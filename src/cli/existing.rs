@@ -7,15 +7,15 @@ use anyhow::Context;
 use super::command_config::CommandConfig;
 use super::kubernetes::{self, KubernetesArgs};
 use super::{UsageError, command_config};
-use crate::clock::Clock;
-use crate::cluster::existing::ClusterEndpoint;
-use crate::cluster::kubernetes::KubeTarget;
-use crate::ids::HostPort;
-use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
-use crate::plan::config_files::ClientSettings;
-use crate::plan::existing::{Additions, node_tables};
-use crate::plan::{self, Parsed, PlanError};
 use crate::run::{DiskBudget, Existing, Permissions};
+use chaos_cluster::existing::ClusterEndpoint;
+use chaos_cluster::kubernetes::KubeTarget;
+use chaos_common::clock::Clock;
+use chaos_common::ids::HostPort;
+use chaos_model::{ClusterConfig, ExistingSpec, PodSelector};
+use chaos_plan::config_files::ClientSettings;
+use chaos_plan::existing::{Additions, node_tables};
+use chaos_plan::{Parsed, PlanError};
 
 /// How the cluster is reached.
 #[derive(Debug, clap::Args)]
@@ -116,7 +116,7 @@ impl ObservedArgs {
         };
         let survey = endpoint.survey().await?;
         let list = |servers: &[HostPort]| {
-            (!servers.is_empty()).then(|| crate::digits::joined(servers, ","))
+            (!servers.is_empty()).then(|| chaos_common::digits::joined(servers, ","))
         };
         let options = to_arguments([
             ("--bootstrap", list(&endpoint.bootstrap)),
@@ -248,11 +248,12 @@ pub(super) fn read_plan(
         additions, survey, ..
     }) = existing
     else {
-        return Ok(plan::read(path, text).map_err(PlanError::from)?);
+        return Ok(chaos_plan::read(path, text).map_err(PlanError::from)?);
     };
-    let read = plan::read(path, &additions.apply(text));
+    let read = chaos_plan::read(path, &additions.apply(text));
     let absent = survey.absent_brokers();
-    if read.is_err() && plan::read(path, &additions.with_brokers(&absent).apply(text)).is_ok() {
+    if read.is_err() && chaos_plan::read(path, &additions.with_brokers(&absent).apply(text)).is_ok()
+    {
         return Err(survey
             .refused_without(&absent, "the cluster lacks brokers that the plan needs")
             .into());
@@ -273,7 +274,7 @@ fn to_arguments<const N: usize>(options: [(&str, Option<String>); N]) -> Vec<Str
 }
 
 fn read_nodes(path: &Path) -> anyhow::Result<String> {
-    let text = plan::read_text(path)
+    let text = chaos_plan::read_text(path)
         .with_context(|| UsageError(format!("{}: cannot be read", path.display())))?;
     Ok(node_tables(&path_text(path), &text).map_err(PlanError::from)?)
 }

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use crate::analyze::findings::Verdict;
+use chaos_analysis::findings::Verdict;
 
 /// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::path::Path;
 use super::UsageError;
 use super::apps::topic_name;
 use super::relative_paths::path_from;
-use crate::model::{IdSource, InputCondition};
-use crate::plan::suite::Feed;
+use chaos_model::{IdSource, InputCondition};
+use chaos_plan::suite::Feed;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct FlowArgs {

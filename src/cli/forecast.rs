@@ -8,13 +8,13 @@ use std::time::Duration;
 use anyhow::Context;
 
 use super::{Exit, UsageError, count};
-use crate::analyze::forecast::{Measurement, Projection};
-use crate::model::units;
-use crate::ordering::CollectTree;
-use crate::report::forecast as report;
-use crate::report::replay::Replay;
-use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
+use chaos_analysis::forecast::{Measurement, Projection};
+use chaos_common::ordering::CollectTree;
+use chaos_model::units;
+use chaos_report::forecast as report;
+use chaos_report::replay::Replay;
+use chaos_report::text::style::Style;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::{Exit, Output, UsageError};
-use crate::analyze::compare::gate::{BASELINE_RUNS_MIN, Gate, GateSubject, Tolerance};
-use crate::report::markdown::escape;
+use chaos_analysis::compare::gate::{BASELINE_RUNS_MIN, Gate, GateSubject, Tolerance};
+use chaos_report::markdown::escape;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct GateArgs {
@@ -113,7 +113,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::model::MetricId;
+    use chaos_model::MetricId;
 
     /// Work that was done, and its rate.
     const WORSE_WHEN_LOWER: &str = "

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 
-use crate::report::junit;
+use chaos_report::junit;
 
 /// Writes the document, replacing the file.
 pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::{UsageError, count};
-use crate::cluster::kubernetes::KubeTarget;
-use crate::model::{check_kubernetes_name, units};
-use crate::ordering::CollectTree;
-use crate::worker::{JobSettings, Toleration, Workers};
+use chaos_cluster::kubernetes::KubeTarget;
+use chaos_common::ordering::CollectTree;
+use chaos_engine::worker::{JobSettings, Toleration, Workers};
+use chaos_model::{check_kubernetes_name, units};
 
 const WORKERS_MAX: u32 = 1_000;
 

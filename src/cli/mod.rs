@@ -46,16 +46,16 @@ use std::thread::available_parallelism;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
-use crate::bounded;
-use crate::clock::Clock;
-use crate::cluster::ClusterError;
-use crate::confinement::reaper;
-use crate::plan::vary::VaryError;
-use crate::plan::{PlanError, check_host_port as host_port};
 use crate::run::RunError;
 use crate::run::compare::CompareError;
 use crate::ui::colour::{ColourChoice, Painter, Tone};
 use crate::ui::{Screen, Style};
+use chaos_cluster::ClusterError;
+use chaos_cluster::confinement::reaper;
+use chaos_common::bounded;
+use chaos_common::clock::Clock;
+use chaos_plan::vary::VaryError;
+use chaos_plan::{PlanError, check_host_port as host_port};
 pub(crate) use exit::Exit;
 use exit::UsageError;
 use output::Output;
@@ -69,7 +69,7 @@ pub fn main() -> ExitCode {
     // Not a clap command: it is internal, and must stay out of help, completions and suggestions.
     #[cfg(feature = "librdkafka")]
     if std::env::args_os().skip(1).take(2).eq(["member", "--"]) {
-        return exit_of_internal(crate::member::program::run());
+        return exit_of_internal(chaos_member::program::run());
     }
     if std::env::args_os().skip(1).take(2).eq([reaper::NAME, "--"]) {
         return exit_of_internal(reaper::run());
@@ -294,7 +294,7 @@ fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> 
 fn worker(location: &str) -> ExitCode {
     open_files::raise();
     let outcome = runtime(2).and_then(|runtime| {
-        let outcome = runtime.block_on(crate::worker::program::run(location));
+        let outcome = runtime.block_on(chaos_engine::worker::program::run(location));
         runtime.shutdown_background();
         outcome
     });
@@ -353,8 +353,8 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
 }
 
 fn kafka_version(text: &str) -> Result<String, String> {
-    let version = crate::step::plan_state::release::release_of(text);
-    crate::plan::check_kafka_version(&version).map(|()| version)
+    let version = chaos_steps::plan_state::release::release_of(text);
+    chaos_plan::check_kafka_version(&version).map(|()| version)
 }
 
 fn exit_of(error: &anyhow::Error) -> Exit {

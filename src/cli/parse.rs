@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use crate::bounded::{Task, limited};
-use crate::cluster::kubernetes;
-use crate::plan::bench::Workload;
-use crate::plan::{self, omb};
+use chaos_cluster::kubernetes;
+use chaos_common::bounded::{Task, limited};
+use chaos_plan::bench::Workload;
+use chaos_plan::omb;
 
 pub(super) fn work(task: Task) -> Result<(), String> {
     match task {
@@ -15,7 +15,7 @@ pub(super) fn work(task: Task) -> Result<(), String> {
             directory,
             group,
         } => {
-            let mut plan = plan::read("the plan", &plan)
+            let mut plan = chaos_plan::read("the plan", &plan)
                 .map_err(|problems| problems.to_string())?
                 .plan;
             plan.own_directory = Some(OsString::from_vec(directory).into());

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::{Exit, Output};
-use crate::grammar::problem::Severity;
-use crate::plan::{self, Problems, reference, schema, show};
+use chaos_config::grammar::problem::Severity;
+use chaos_plan::{Problems, reference, schema, show};
 
 /// Arguments of `chaos plan`.
 #[derive(Args, Debug)]
@@ -99,7 +99,7 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
     let mut exit = Exit::Success;
     for file in files {
         let path = file.display();
-        match plan::read_file(file) {
+        match chaos_plan::read_file(file) {
             Ok(checked) => {
                 if let Err(error) = crate::run::samples(&checked.plan) {
                     exit = Exit::Usage;
@@ -118,7 +118,7 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
             Err(error) => {
                 exit = Exit::Usage;
                 writeln!(out, "{}", error.render(colour))?;
-                if let plan::PlanError::Invalid(problems) = error {
+                if let chaos_plan::PlanError::Invalid(problems) = error {
                     let errors = problems.count(Severity::Error);
                     let warnings = problems.count(Severity::Warning);
                     writeln!(
@@ -146,12 +146,12 @@ fn counted(before: &str, count: usize, noun: &str) -> String {
     if count == 0 {
         String::new()
     } else {
-        format!("{before}{}", crate::digits::counted(count, noun))
+        format!("{before}{}", chaos_common::digits::counted(count, noun))
     }
 }
 
 fn show_plan(file: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    match plan::read_file(file) {
+    match chaos_plan::read_file(file) {
         Ok(checked) if json => {
             let mut value = show::to_json(&checked.plan);
             value["warnings"] = checked.warnings.lines().into();

@@ -7,9 +7,9 @@ use super::UsageError;
 use super::apps::{AppArgs, planned_brokers};
 use super::existing::{ExistingArgs, read_plan};
 use super::kubernetes::WorkerArgs;
-use crate::plan::{self, PlanError, config_files, vary};
 use crate::run::Prepared;
-use crate::worker::Workers;
+use chaos_engine::worker::Workers;
+use chaos_plan::{PlanError, config_files, vary};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct PlanArgs {
@@ -49,7 +49,7 @@ pub(super) fn with_assignments(
     }
     // Report a syntax error with its location.
     if text.parse::<toml::Table>().is_err() {
-        plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
+        chaos_plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
     }
     Ok(vary::set(&text, assignments)?)
 }

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 
 use super::view::ViewArgs;
 use super::{Exit, UsageError, bench, junit};
-use crate::digits::joined;
-use crate::report::bench::PAGE;
-use crate::report::bench::stored::StoredBench;
-use crate::report::html::REPORT;
-use crate::report::junit::document;
-use crate::report::replay::Replay;
-use crate::report::summary::View;
-use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
+use chaos_common::digits::joined;
+use chaos_report::bench::PAGE;
+use chaos_report::bench::stored::StoredBench;
+use chaos_report::html::REPORT;
+use chaos_report::junit::document;
+use chaos_report::replay::Replay;
+use chaos_report::summary::View;
+use chaos_report::text::style::Style;
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "\
@@ -165,7 +165,7 @@ fn is_page_written<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::replay::sample_run;
+    use chaos_report::replay::sample_run;
 
     fn args_for(dirs: &[&Path]) -> ReportArgs {
         ReportArgs {

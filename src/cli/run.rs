@@ -11,14 +11,14 @@ pub(super) use self::dry_run::sample_lines;
 use super::plan_args::PlanArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
-use crate::clock::Clock;
-use crate::cluster::existing::Topology;
-use crate::cluster::kubernetes::KubeTarget;
-use crate::plan::Parsed;
-use crate::report::junit::{document, unfinished};
 use crate::run::{DryRun, Ended, Existing, Prepared, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
-use crate::worker::Workers;
+use chaos_cluster::existing::Topology;
+use chaos_cluster::kubernetes::KubeTarget;
+use chaos_common::clock::Clock;
+use chaos_engine::worker::Workers;
+use chaos_plan::Parsed;
+use chaos_report::junit::{document, unfinished};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

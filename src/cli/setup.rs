@@ -11,11 +11,11 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::Exit;
 use super::cluster::KAFKA_DEFAULT;
-use crate::cluster::daemon::Daemon;
-use crate::cluster::image::Puller;
-use crate::cluster::temporary::{Readers, TemporaryDirectory};
-use crate::cluster::{ClusterError, image, sources};
 use crate::run::Stop;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::image::Puller;
+use chaos_cluster::temporary::{Readers, TemporaryDirectory};
+use chaos_cluster::{ClusterError, image, sources};
 
 #[derive(Args, Debug)]
 #[command(after_help = "\

@@ -13,16 +13,16 @@ use super::flows::FlowArgs;
 use super::gate::{Baseline, GateArgs};
 use super::relative_paths::path_from;
 use super::{Exit, Globals, Output, UsageError, count, junit};
-use crate::clock::Clock;
-use crate::model::secret::mask_plan;
-use crate::plan::PlanError;
-use crate::plan::command::ENV_MARK;
-use crate::plan::suite::{AppsFile, Options, build, why_without_isolation};
-use crate::report::scorecard::gate::{GATED_METRICS, subjects};
-use crate::report::scorecard::{Run, Scorecard};
 use crate::run::{
     DryRun, Permissions, RunError, RunOptions, Series, Site, results_folder, run_suite,
 };
+use chaos_common::clock::Clock;
+use chaos_model::secret::mask_plan;
+use chaos_plan::PlanError;
+use chaos_plan::command::ENV_MARK;
+use chaos_plan::suite::{AppsFile, Options, build, why_without_isolation};
+use chaos_report::scorecard::gate::{GATED_METRICS, subjects};
+use chaos_report::scorecard::{Run, Scorecard};
 
 const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
@@ -68,7 +68,7 @@ pub(super) struct Arguments {
         value_name = "NAME",
         hide_possible_values = true,
         value_delimiter = ',',
-        value_parser = PossibleValuesParser::new(crate::model::suite::words())
+        value_parser = PossibleValuesParser::new(chaos_model::suite::words())
     )]
     faults: Vec<String>,
     #[command(flatten)]
@@ -295,7 +295,7 @@ fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageErr
              --allow-exec"
         )));
     }
-    let text = crate::plan::read_text(path)
+    let text = chaos_plan::read_text(path)
         .map_err(|error| UsageError(format!("cannot read {name}: {error}")))?;
     Ok(Some((name, text)))
 }

@@ -1,6 +1,6 @@
 //! The options of `chaos run` and `chaos report` that select how a run is printed.
 
-use crate::report::summary::View;
+use chaos_report::summary::View;
 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(super) struct ViewArgs {

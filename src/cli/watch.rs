@@ -5,10 +5,10 @@ use std::time::Duration;
 use super::existing::ObservedArgs;
 use super::run::{OutputArgs, execute, print_dry_run};
 use super::{Exit, Globals, UsageError};
-use crate::cluster::kubernetes::KubeTarget;
-use crate::model::units;
-use crate::plan::{self, PlanError, canary};
 use crate::run::{DryRun, Permissions, Prepared};
+use chaos_cluster::kubernetes::KubeTarget;
+use chaos_model::units;
+use chaos_plan::{PlanError, canary};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("bootstrap", |bootstrap| bootstrap.required(true)), after_help = "\
@@ -46,8 +46,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             .await?
             .ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
         let text = canary::text(existing.survey.brokers.len(), arguments.duration);
-        let checked =
-            plan::read(canary::PATH, &existing.additions.apply(&text)).map_err(PlanError::from)?;
+        let checked = chaos_plan::read(canary::PATH, &existing.additions.apply(&text))
+            .map_err(PlanError::from)?;
         anyhow::Ok(Prepared {
             checked,
             existing: Some(existing.for_one_run()),

@@ -1,5 +1,5 @@
 //! Reads the topics back after the load and emits the results as events. The checks are in
-//! `crate::audit`.
+//! `chaos_audit`.
 //!
 //! The conductor calls this once faults are healed and clients are closed.
 
@@ -8,17 +8,17 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::scope;
-use crate::audit::{Index, Ledger, events, reader};
-use crate::clock::Clock;
-use crate::cluster::runtime::Deployment;
-use crate::digits::grouped;
-use crate::fault::operation::flatten;
-use crate::load::payload;
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
-use crate::record::bulk;
-use crate::record::channel::EventSink;
 use crate::ui::Screen;
+use chaos_audit::{Index, Ledger, events, reader};
+use chaos_cluster::runtime::Deployment;
+use chaos_common::clock::Clock;
+use chaos_common::digits::grouped;
+use chaos_common::ordering::CollectTree;
+use chaos_load::payload;
+use chaos_plan::Scenario;
+use chaos_recording::bulk;
+use chaos_recording::channel::EventSink;
+use chaos_steps::fault::operation::flatten;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -17,14 +17,14 @@ use super::{
     Ended, MetricsEndpoints, Permissions, RunError, RunOptions, Series, Site, capabilities,
     check_cluster,
 };
-use crate::analyze::bench::{Bench, BenchRun, Purpose, Variation};
-use crate::analyze::findings::Verdict;
-use crate::clock::{Moment, millis};
-use crate::cluster::runtime;
-use crate::digits::grouped;
-use crate::plan::{Parsed, Scenario};
-use crate::record::run::RunStarted;
 use crate::ui::colour::Tone;
+use chaos_analysis::bench::{Bench, BenchRun, Purpose, Variation};
+use chaos_analysis::findings::Verdict;
+use chaos_cluster::runtime;
+use chaos_common::clock::{Moment, millis};
+use chaos_common::digits::grouped;
+use chaos_plan::{Parsed, Scenario};
+use chaos_recording::run::RunStarted;
 
 /// A run may fill this share of the space above the reserve. The brokers delete the topics of the
 /// one before it with a delay.
@@ -389,7 +389,7 @@ fn directory(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::ClusterError;
+    use chaos_cluster::ClusterError;
 
     #[test]
     fn a_run_is_repeated_alone_only_if_the_overlap_can_explain_its_error() {

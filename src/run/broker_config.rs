@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::Node;
-use crate::kafka::admin::{Admin, ConfigResource, ConfigValue};
-use crate::model::secret;
-use crate::plan::Scenario;
-use crate::properties::{Scope, server_config};
+use chaos_cluster::Node;
+use chaos_config::properties::{Scope, server_config};
+use chaos_kafka::admin::{Admin, ConfigResource, ConfigValue};
+use chaos_model::secret;
+use chaos_plan::Scenario;
 
 /// A warning for each unknown property that the plan's check has not reported.
 pub(super) async fn warnings(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Vec<String> {
@@ -84,7 +84,7 @@ mod tests {
                     ['a']\n[cluster.config]\nKAFKA_OPTS = '-Da=b'\nnum.io.thread = \
                     4\nnum.io.threads = 4\ngroup.share.max.size = 9\ndelegation.token.secret.key \
                     = 'made-up'";
-        let checked = crate::plan::read("p.toml", text).unwrap();
+        let checked = chaos_plan::read("p.toml", text).unwrap();
         let names = unverified(&checked.plan);
         assert_eq!(names, ["group.share.max.size", "num.io.threads"]);
         let entry = |name: &str, value: Option<&str>| {

@@ -7,12 +7,12 @@ use std::time::Duration;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use crate::clock::{Clock, Moment, SECOND_US};
-use crate::cluster::runtime::Deployment;
-use crate::ids::BrokerId;
-use crate::masking::Masked;
-use crate::record::channel::EventSink;
-use crate::record::evidence::{Evidence, Observations, Source};
+use chaos_cluster::runtime::Deployment;
+use chaos_common::clock::{Clock, Moment, SECOND_US};
+use chaos_common::ids::BrokerId;
+use chaos_common::masking::Masked;
+use chaos_recording::channel::EventSink;
+use chaos_recording::evidence::{Evidence, Observations, Source};
 
 /// A container engine that takes longer must not delay the results.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);

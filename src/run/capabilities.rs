@@ -1,11 +1,11 @@
 //! Rejects a plan that needs more than its runtime or cluster can do. Called before anything
 //! starts.
 
-use crate::cluster::ClusterError;
-use crate::cluster::runtime::{self, Capability};
-use crate::engine::workload;
-use crate::fault::operation::flatten;
-use crate::plan::Scenario;
+use chaos_cluster::ClusterError;
+use chaos_cluster::runtime::{self, Capability};
+use chaos_engine::workload;
+use chaos_plan::Scenario;
+use chaos_steps::fault::operation::flatten;
 
 /// Fails with the first need of the plan's steps and workloads that is not supported.
 pub(super) fn check(

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use super::compare::RUNS;
 use super::{DiskBudget, Prepared, Series};
-use crate::analyze::capacity::{Search, SearchRun};
-use crate::analyze::findings::Verdict;
-use crate::report::capacity as report;
 use crate::ui::colour::Tone;
-use crate::worker::Workers;
+use chaos_analysis::capacity::{Search, SearchRun};
+use chaos_analysis::findings::Verdict;
+use chaos_engine::worker::Workers;
+use chaos_report::capacity as report;
 
 /// `prepare` gives the plan of a load. The files are rewritten after every run. A signal or an
 /// `[[abort-if]]` ends the search.

@@ -36,26 +36,26 @@ use super::{
     RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started,
     stop_conditions, topics, workers,
 };
-use crate::audit::Ledger;
-use crate::audit::ledger::RECORDS_MAX;
-use crate::clock::{Clock, Moment};
-use crate::cluster::runtime::{Deployment, Runtime};
-use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
-use crate::digits::counted;
-use crate::engine::workload::{SetupContext, Warnings, Workload};
-use crate::fault::Guards;
-use crate::kafka::admin::Admin;
-use crate::load::content::Contents;
-use crate::masking::Masked;
-use crate::record::channel::{self, EventSink};
-use crate::record::event::Event;
-use crate::record::folder::RunFolder;
-use crate::record::steps::{EndCause, RunEvent};
-use crate::record::unapplied::Unapplied;
-use crate::report::results::Results;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::worker::Fleet;
+use chaos_audit::Ledger;
+use chaos_audit::ledger::RECORDS_MAX;
+use chaos_cluster::runtime::{Deployment, Runtime};
+use chaos_cluster::{ClusterError, Progress, RunId, UpOptions};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::digits::counted;
+use chaos_common::masking::Masked;
+use chaos_engine::worker::Fleet;
+use chaos_engine::workload::{SetupContext, Warnings, Workload};
+use chaos_kafka::admin::Admin;
+use chaos_load::content::Contents;
+use chaos_recording::channel::{self, EventSink};
+use chaos_recording::event::Event;
+use chaos_recording::folder::RunFolder;
+use chaos_recording::steps::{EndCause, RunEvent};
+use chaos_recording::unapplied::Unapplied;
+use chaos_report::results::Results;
+use chaos_steps::fault::Guards;
 
 /// The delay before the first record is due, which gives all clients time to be created.
 const LOAD_LEAD: Duration = Duration::from_millis(300);
@@ -387,7 +387,7 @@ impl Run<'_> {
         }
         let starting = format!(
             "starting {} of Kafka {}",
-            crate::digits::counted(spec.layout.brokers().len(), "broker"),
+            chaos_common::digits::counted(spec.layout.brokers().len(), "broker"),
             spec.kafka
         );
         self.screen.stage(if self.is_existing {
@@ -491,7 +491,7 @@ impl Run<'_> {
         }
         self.screen.stage("creating topics");
         let admin = Admin::new(
-            cluster::bootstrap(cluster.nodes()),
+            chaos_cluster::bootstrap(cluster.nodes()),
             cluster.access().clients.named("chaos-admin"),
             self.clock.clone(),
         );
@@ -571,8 +571,10 @@ impl Run<'_> {
         let Some(fleet) = &self.fleet else {
             return Ok(());
         };
-        self.screen
-            .stage(&format!("starting {}", counted(fleet.len(), "worker")));
+        self.screen.stage(&format!(
+            "starting {}",
+            counted(fleet.worker_count(), "worker")
+        ));
         fleet.launch(&self.options.plan, cluster).await
     }
 

@@ -8,14 +8,14 @@ use std::time::SystemTime;
 use parking_lot::Mutex;
 
 use super::{RunError, registry};
-use crate::audit::flow::has_id;
-use crate::bounded::{self, Failure, Task};
-use crate::engine::{EngineError, contents};
-use crate::ids::ProducerIndex;
-use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
-use crate::load::payload;
-use crate::model::{ContentSpec, FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
-use crate::plan::Scenario;
+use chaos_audit::flow::has_id;
+use chaos_common::bounded::{self, Failure, Task};
+use chaos_common::ids::ProducerIndex;
+use chaos_engine::{EngineError, contents};
+use chaos_load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
+use chaos_load::payload;
+use chaos_model::{ContentSpec, FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
+use chaos_plan::Scenario;
 
 const SAMPLES: u64 = 3;
 const ID_SAMPLES: u64 = 100;
@@ -341,7 +341,7 @@ fn printable(bytes: &[u8]) -> String {
         }
         text += &chunk.invalid().escape_ascii().to_string();
     }
-    let text = crate::model::secret::mask_text(&crate::masking::Masked::new(&text));
+    let text = chaos_model::secret::mask_text(&chaos_common::masking::Masked::new(&text));
     text.char_indices()
         .nth(SAMPLE_CHARS_MAX)
         .map_or_else(|| text.clone(), |(end, _)| format!("{}...", &text[..end]))
@@ -378,7 +378,7 @@ mod tests {
                  ['t']\nrate = '1/s'\nrecord = {{ {record} }}"
             );
             let error = load(
-                &crate::plan::read("tests/data/flows/p.toml", &text)
+                &chaos_plan::read("tests/data/flows/p.toml", &text)
                     .unwrap()
                     .plan,
             )

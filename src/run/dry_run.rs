@@ -5,9 +5,9 @@
 use super::contents::{self, Samples};
 use super::disk::DiskUse;
 use super::{Permissions, RunError, Site, check_cluster, started};
-use crate::cluster::existing::{Topology, Waiting};
-use crate::plan::Scenario;
 use crate::ui::Screen;
+use chaos_cluster::existing::{Topology, Waiting};
+use chaos_plan::Scenario;
 
 #[derive(Debug, Default)]
 pub(crate) struct DryRun {

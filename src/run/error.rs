@@ -4,11 +4,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::cluster::ClusterError;
-use crate::engine::EngineError;
-use crate::kafka::admin::AdminError;
-use crate::kafka::wire::error::ErrorCode;
-use crate::record::error::RecordError;
+use chaos_cluster::ClusterError;
+use chaos_engine::EngineError;
+use chaos_kafka::admin::AdminError;
+use chaos_kafka::wire::error::ErrorCode;
+use chaos_recording::error::RecordError;
 
 /// Why a run could not be completed. Failed records, steps and expectations are results, not
 /// errors.

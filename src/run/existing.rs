@@ -9,27 +9,27 @@ use super::disk::DiskBudget;
 use super::{
     Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics,
 };
-use crate::clock::Clock;
-use crate::cluster::existing::{
+use crate::ui::Screen;
+use chaos_cluster::existing::{
     self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, StepAccess, Survey,
     Waiting,
 };
-use crate::cluster::runtime::{self, Capability};
-use crate::cluster::{ClusterError, RunId, kubernetes};
-use crate::engine::workload;
-use crate::fault::operation::{Operation, TimedStep, Work, flatten};
-use crate::ids::{BrokerId, TopicName};
-use crate::member::heartbeat;
-use crate::model::{
+use chaos_cluster::runtime::{self, Capability};
+use chaos_cluster::{ClusterError, RunId, kubernetes};
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, TopicName};
+use chaos_common::ordering::CollectTree;
+use chaos_engine::workload;
+use chaos_member::heartbeat;
+use chaos_model::{
     EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target,
 };
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
-use crate::plan::existing::{Additions, with_prefix};
-use crate::record::steps::{Effect, Subject};
-use crate::step::config::{Risk, risk_of};
-use crate::step::new_topic;
-use crate::ui::Screen;
+use chaos_plan::Scenario;
+use chaos_plan::existing::{Additions, with_prefix};
+use chaos_recording::steps::{Effect, Subject};
+use chaos_steps::config::{Risk, risk_of};
+use chaos_steps::fault::operation::{Operation, TimedStep, Work, flatten};
+use chaos_steps::new_topic;
 
 /// The cluster of `--bootstrap`.
 #[derive(Debug)]
@@ -408,7 +408,7 @@ impl Existing {
         }
         check_steps(plan)?;
         let brokers = [self.endpoint.bootstrap.clone(), self.survey.listeners()].concat();
-        crate::engine::launcher::policy::check(plan, &brokers)
+        chaos_engine::launcher::policy::check(plan, &brokers)
             .map_err(|error| ClusterError::misuse(error.to_string()))?;
         if let Some((name, _)) = self
             .needing_tokens(plan)
@@ -527,9 +527,9 @@ impl Existing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::HostPort;
-    use crate::kafka::admin::BrokerView;
-    use crate::model::ExistingSpec;
+    use chaos_common::ids::HostPort;
+    use chaos_kafka::admin::BrokerView;
+    use chaos_model::ExistingSpec;
 
     /// Brokers 0 and 1, and the dedicated controller 7.
     fn cluster() -> Existing {
@@ -769,7 +769,7 @@ mod tests {
                 faults,
                 writes: false,
             };
-            let plan = crate::plan::read("p.toml", &cluster.additions.apply(&text))
+            let plan = chaos_plan::read("p.toml", &cluster.additions.apply(&text))
                 .unwrap()
                 .plan;
             let error = check(Some(&cluster), permissions, &plan)

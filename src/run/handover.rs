@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::load_test::MetricsEndpoints;
-use crate::analyze::load_test::model::LoadTest;
-use crate::analyze::load_test::window::Measurement;
-use crate::clock::Moment;
+use chaos_analysis::load_test::model::LoadTest;
+use chaos_analysis::load_test::window::Measurement;
+use chaos_common::clock::Moment;
 
 /// The drain of such a run. What an overloaded run still has in its buffers would compete with the
 /// next one.

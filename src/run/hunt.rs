@@ -10,19 +10,18 @@ use futures_util::stream::FuturesUnordered;
 use super::conductor::up_options;
 use super::existing::{self, Existing, run_on_existing};
 use super::{Permissions, RunError, RunOptions, Series, Site, Stop, StopCause, run_at};
-use crate::clock::Moment;
-use crate::cluster;
-use crate::engine::EngineError;
-use crate::hunt::{Budget, Outcome, Search, Trial};
-use crate::ids::TopicName;
-use crate::masking::{Masked, Masker};
-use crate::model::secret;
-use crate::plan::Parsed;
-use crate::record::steps::EndCause;
-use crate::report::hunt::{trial_folder, trial_namespace};
-use crate::subprocess::{self, Capture, Finished};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
+use chaos_common::clock::Moment;
+use chaos_common::ids::TopicName;
+use chaos_common::masking::{Masked, Masker};
+use chaos_common::subprocess::{self, Capture, Finished};
+use chaos_engine::EngineError;
+use chaos_hunt::{Budget, Outcome, Search, Trial};
+use chaos_model::secret;
+use chaos_plan::Parsed;
+use chaos_recording::steps::EndCause;
+use chaos_report::hunt::{trial_folder, trial_namespace};
 
 const RESET_WITHIN: Duration = Duration::from_secs(60);
 const RESET_LINE_CHARS_MAX: usize = 300;
@@ -172,7 +171,7 @@ impl Hunt<'_> {
                 let id = existing::check(Some(cluster), permissions, &options.plan)
                     .and_then(|()| cluster.run_id())
                     .map_err(RunError::from)?;
-                namespace = cluster::existing::prefix_of(id.as_str());
+                namespace = chaos_cluster::existing::prefix_of(id.as_str());
                 Some((cluster, id))
             }
         };

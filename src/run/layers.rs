@@ -1,13 +1,13 @@
 //! Configures and starts the metadata probes of a run.
 
 use super::RunError;
-use crate::clock::Clock;
-use crate::cluster::runtime::Deployment;
-use crate::cluster::{Access, Node};
-use crate::ids::{BrokerId, HostPort};
-use crate::plan::Scenario;
-use crate::probe::{ProbeConfig, ProbedNode, Prober};
-use crate::record::channel::EventSink;
+use chaos_cluster::runtime::Deployment;
+use chaos_cluster::{Access, Node};
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_plan::Scenario;
+use chaos_probe::{ProbeConfig, ProbedNode, Prober};
+use chaos_recording::channel::EventSink;
 
 /// Starts probing all metadata layers of a cluster.
 pub(super) fn start_prober(

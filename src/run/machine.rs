@@ -6,7 +6,7 @@ use std::thread::available_parallelism;
 
 use procfs_core::{CpuInfo, FromRead, Meminfo};
 
-use crate::ordering::CollectTree;
+use chaos_common::ordering::CollectTree;
 
 /// The machine, for `run.json`: `cores`, `memory_bytes`, `cpu`.
 pub(super) fn machine() -> BTreeMap<String, String> {

@@ -3,19 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::analyze::Analysis;
-use crate::analyze::live::Recovered;
-use crate::clock::SECOND_US;
-use crate::digits::moment_ms;
-use crate::ids::StepNumber;
-use crate::record::detected::Detected;
-use crate::record::event::{Event, StepOutcome, TimedEvent};
-use crate::record::files::millis;
-use crate::record::groups::GroupEvent;
-use crate::record::steps::RunEvent;
-use crate::record::workers::WorkerEvent;
-use crate::report::results::LIVE_ROWS_MAX;
 use crate::ui::colour::Tone;
+use chaos_analysis::Analysis;
+use chaos_analysis::live::Recovered;
+use chaos_common::clock::SECOND_US;
+use chaos_common::digits::moment_ms;
+use chaos_common::ids::StepNumber;
+use chaos_recording::detected::Detected;
+use chaos_recording::event::{Event, StepOutcome, TimedEvent};
+use chaos_recording::files::millis;
+use chaos_recording::groups::GroupEvent;
+use chaos_recording::steps::RunEvent;
+use chaos_recording::workers::WorkerEvent;
+use chaos_report::results::LIVE_ROWS_MAX;
 
 /// A pair reports an outage with its next acknowledgement, so the line for a recovery waits this
 /// long for the last reports.
@@ -224,11 +224,11 @@ fn seconds(span_us: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::live::Live;
-    use crate::ids::BrokerId;
-    use crate::ordering::Order;
-    use crate::record::sample::scenarios::{STEADY, cluster};
-    use crate::record::sample::{Pair, Sample};
+    use chaos_analysis::live::Live;
+    use chaos_common::ids::BrokerId;
+    use chaos_common::ordering::Order;
+    use chaos_recording::sample::scenarios::{STEADY, cluster};
+    use chaos_recording::sample::{Pair, Sample};
 
     fn line_of(narrator: &mut Narrator, time_ms: i64, event: Event) -> Option<String> {
         narrator
@@ -252,7 +252,7 @@ mod tests {
     ) -> Event {
         let step = StepNumber(step);
         let nodes = vec![BrokerId(node)];
-        let (effect, subject) = crate::record::migrate::step(action, target);
+        let (effect, subject) = chaos_recording::migrate::step(action, target);
         Event::StepRequested {
             step,
             parent: None,

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use super::handover::Handover;
 use super::{Existing, RunError};
-use crate::cluster::ClusterError;
-use crate::cluster::runtime::Deployment;
-use crate::engine::EngineError;
-use crate::model::{ClusterConfig, EngineKind};
-use crate::plan::{Parsed, Scenario};
-use crate::worker::Workers;
+use chaos_cluster::ClusterError;
+use chaos_cluster::runtime::Deployment;
+use chaos_engine::EngineError;
+use chaos_engine::worker::Workers;
+use chaos_model::{ClusterConfig, EngineKind};
+use chaos_plan::{Parsed, Scenario};
 
 #[derive(Clone, Debug)]
 pub struct RunOptions<'a> {

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::fault::operation::{Operation, TimedStep, Work, flatten};
-use crate::ids::BrokerId;
-use crate::model::Target;
+use chaos_common::ids::BrokerId;
+use chaos_model::Target;
+use chaos_steps::fault::operation::{Operation, TimedStep, Work, flatten};
 
 /// Each such node, with the nodes that are down by then.
 pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
@@ -120,7 +120,7 @@ mod tests {
                     .iter()
                     .map(|action| format!("[[step]]\nat = '0s'\n{action}\n")),
             );
-            let plan = crate::plan::read("p.toml", &format!("name = 'p'\nproducers = []\n{steps}"))
+            let plan = chaos_plan::read("p.toml", &format!("name = 'p'\nproducers = []\n{steps}"))
                 .unwrap()
                 .plan;
             let ids = |(node, down): (BrokerId, BTreeSet<BrokerId>)| {

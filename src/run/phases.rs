@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::clock::Moment;
-use crate::judge::Ending;
-use crate::model;
-use crate::record::event::Phase;
+use chaos_app_tracker::Ending;
+use chaos_common::clock::Moment;
+use chaos_recording::event::Phase;
 
 /// Longest wait for outstanding records after the last one was due.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -53,7 +52,7 @@ pub(super) struct PhaseMachine {
 
 impl PhaseMachine {
     /// A run whose load begins at `load_start`. A zero-length warm-up is skipped.
-    pub(super) fn start(plan: model::Phases, has_steps: bool, load_start: Moment) -> Self {
+    pub(super) fn start(plan: chaos_model::Phases, has_steps: bool, load_start: Moment) -> Self {
         let steady_at = load_start + plan.warmup;
         let steps_at = steady_at + plan.steady;
         let (phase, until) = if plan.warmup.is_zero() {
@@ -164,7 +163,7 @@ impl PhaseMachine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::Clock;
+    use chaos_common::clock::Clock;
 
     fn seconds(count: u64) -> Duration {
         Duration::from_secs(count)
@@ -172,7 +171,7 @@ mod tests {
 
     fn phases(warmup: u64, steady: u64, recovery: u64, has_steps: bool) -> (Clock, PhaseMachine) {
         let clock = Clock::manual();
-        let plan = model::Phases {
+        let plan = chaos_model::Phases {
             warmup: seconds(warmup),
             steady: seconds(steady),
             recovery: seconds(recovery),

@@ -8,12 +8,12 @@ use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
-use crate::digits::url_segment;
-use crate::kafka::net::security::http;
-use crate::load::content::SchemaFile;
-use crate::masking::Masked;
-use crate::model::{RegistrySpec, SchemaFormat};
-use crate::retry::{self, Limits};
+use chaos_common::digits::url_segment;
+use chaos_common::masking::Masked;
+use chaos_common::retry::{self, Limits};
+use chaos_kafka::net::security::http;
+use chaos_load::content::SchemaFile;
+use chaos_model::{RegistrySpec, SchemaFormat};
 
 /// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any
 /// variable to a server of its choice.
@@ -237,7 +237,7 @@ async fn send(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::retry::mock::{MockServer, Reply};
+    use chaos_common::retry::mock::{MockServer, Reply};
 
     const FOUND: Reply = Reply::Http(200, r#"{"id":4}"#);
 
@@ -278,7 +278,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_refused_connection_is_transient() {
-        let (_socket, address) = crate::clock::loopback::closed_port();
+        let (_socket, address) = chaos_common::clock::loopback::closed_port();
         let client = http::client(None, REQUEST_TIMEOUT).unwrap();
         let attempt = http::attempt(client.get(format!("http://{address}")), 1).await;
         assert!(attempt.outcome.is_err() && attempt.retry_after.is_some());

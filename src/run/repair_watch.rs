@@ -9,11 +9,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::SetOnce;
 
-use crate::cluster::runtime::Deployment;
-use crate::fault::{NumberedStep, Outcome};
-use crate::ids::StepNumber;
-use crate::masking::Masked;
-use crate::record::steps::{Effect, NodeEffect, Subject};
+use chaos_cluster::runtime::Deployment;
+use chaos_common::ids::StepNumber;
+use chaos_common::masking::Masked;
+use chaos_recording::steps::{Effect, NodeEffect, Subject};
+use chaos_steps::fault::{NumberedStep, Outcome};
 
 #[derive(Debug)]
 pub(super) struct RepairWatch {

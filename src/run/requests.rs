@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::clock::Clock;
-use crate::cluster::runtime::Deployment;
-use crate::cluster::{ClusterError, SavedLog, SavedLogs};
-use crate::ids::BrokerId;
-use crate::kafka::admin::Admin;
-use crate::model::ClusterConfig;
-use crate::record::error::RecordError;
-use crate::record::files::{TableWriter, replace};
+use chaos_cluster::runtime::Deployment;
+use chaos_cluster::{ClusterError, SavedLog, SavedLogs};
+use chaos_common::clock::Clock;
+use chaos_common::ids::BrokerId;
+use chaos_kafka::admin::Admin;
+use chaos_model::ClusterConfig;
+use chaos_recording::error::RecordError;
+use chaos_recording::files::{TableWriter, replace};
 
 pub(super) const REQUESTS: &str = "requests.csv";
 
@@ -121,7 +121,7 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::RequestCounts;
+    use chaos_cluster::RequestCounts;
 
     fn log(node: i32, requests: Option<RequestCounts>) -> SavedLog {
         SavedLog {

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digits::counted;
-use crate::fault::operation;
-use crate::ids::TopicName;
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
-use crate::probe::WatchedTopic;
+use chaos_common::digits::counted;
+use chaos_common::ids::TopicName;
+use chaos_common::ordering::CollectTree;
+use chaos_plan::Scenario;
+use chaos_probe::WatchedTopic;
+use chaos_steps::fault::operation;
 
 /// Maximum number of partitions whose leaders are watched. Each broker lists all of them once a
 /// second.
@@ -128,7 +128,6 @@ pub(super) fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan;
 
     fn plan_of(topics: &[(&str, u32)], steps: &str, group: &str) -> Scenario {
         let topics: String = topics
@@ -143,7 +142,7 @@ mod tests {
             "name = \"p\"\nabout = \"x\"\n[cluster]\nnodes = 1\n{topics}[[producers]]\nname = \
              \"g\"\n{group}\nrate = \"1/s\"\n{steps}"
         );
-        plan::read("p.toml", &text).unwrap().plan
+        chaos_plan::read("p.toml", &text).unwrap().plan
     }
 
     fn scope(topics: &[(&str, u32)], steps: &str) -> (Vec<(String, u32)>, Option<String>) {

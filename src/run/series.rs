@@ -14,13 +14,13 @@ use parking_lot::{Mutex, MutexGuard};
 use super::conductor::{LOGS, up_options};
 use super::existing::run_with;
 use super::{Ended, RunError, RunOptions, Stop, topics};
-use crate::clock::Clock;
-use crate::cluster::runtime::{self, Deployment, Runtime};
-use crate::cluster::{self, ClusterError, RunId};
-use crate::kafka::admin::Admin;
-use crate::plan::Scenario;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use chaos_cluster::runtime::{self, Deployment, Runtime};
+use chaos_cluster::{ClusterError, RunId};
+use chaos_common::clock::Clock;
+use chaos_kafka::admin::Admin;
+use chaos_plan::Scenario;
 
 pub(crate) struct Series<'a> {
     runtime: &'a dyn Runtime,
@@ -158,7 +158,7 @@ impl Series<'_> {
             return Ok(());
         };
         let admin = Admin::new(
-            cluster::bootstrap(cluster.nodes()),
+            chaos_cluster::bootstrap(cluster.nodes()),
             cluster.access().clients.named("chaos-admin"),
             self.clock.clone(),
         );

@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use super::{RunError, machine, scope};
-use crate::analyze::expected;
-use crate::cluster::RunId;
-use crate::cluster::runtime::Deployment;
-use crate::engine::workload::{self, Workload};
-use crate::masking::MASK;
-use crate::plan::Scenario;
-use crate::properties::unsupported;
-use crate::record::event::{Event, RunStarted};
-use crate::record::load_test::LoadEvent;
-use crate::record::run::{EXISTING_CLUSTER, OPT_LEVEL, low_opt_level};
-use crate::record::steps::{Criteria, RunEvent};
+use chaos_analysis::expected;
+use chaos_cluster::RunId;
+use chaos_cluster::runtime::Deployment;
+use chaos_common::masking::MASK;
+use chaos_config::properties::unsupported;
+use chaos_engine::low_opt_level;
+use chaos_engine::workload::{self, Workload};
+use chaos_plan::Scenario;
+use chaos_recording::event::{Event, RunStarted};
+use chaos_recording::load_test::LoadEvent;
+use chaos_recording::run::{EXISTING_CLUSTER, OPT_LEVEL};
+use chaos_recording::steps::{Criteria, RunEvent};
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
 pub(super) fn workloads<'a>(
@@ -77,7 +78,7 @@ pub(super) fn event(
     let mut run = RunStarted {
         run_id: id.to_string(),
         plan: plan.name.clone(),
-        plan_text: crate::model::secret::mask_plan(&plan.source.text),
+        plan_text: chaos_model::secret::mask_plan(&plan.source.text),
         plan_sha256: plan.source.sha256.clone(),
         plan_path: plan.source.path.clone(),
         seed: plan.seed,
@@ -146,7 +147,7 @@ mod tests {
     fn the_stored_plan_text_has_no_secrets() {
         let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' \
                     = 'made-up' }";
-        let plan = crate::plan::read("p.toml", text).unwrap().plan;
+        let plan = chaos_plan::read("p.toml", text).unwrap().plan;
         let run = event(
             &plan,
             &[],
@@ -172,7 +173,7 @@ mod tests {
             rate = "1/s"
             record = { template = '{"token":"made-up","id":"{id}"}', key = "secret={counter}", headers = { token = "made-up" } }
         "#;
-        let plan = crate::plan::read("p.toml", text).unwrap().plan;
+        let plan = chaos_plan::read("p.toml", text).unwrap().plan;
         let run = event(
             &plan,
             &[],
@@ -182,6 +183,6 @@ mod tests {
             SystemTime::UNIX_EPOCH,
         );
         assert!(!run.plan_text.contains("made-up"));
-        crate::plan::read("p.toml", &run.plan_text).unwrap();
+        chaos_plan::read("p.toml", &run.plan_text).unwrap();
     }
 }

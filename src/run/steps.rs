@@ -7,14 +7,14 @@ use parking_lot::{Mutex, MutexGuard};
 use procfs_core::{CpuPressure, FromRead};
 
 use super::repair_watch::RepairWatch;
-use crate::clock::Moment;
-use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
-use crate::ids::{BrokerId, StepNumber};
-use crate::masking::Masked;
-use crate::probe::StepNudge;
-use crate::record::channel::EventSink;
-use crate::record::event::{Event, StepOutcome};
-use crate::record::steps::{Effect, RunEvent};
+use chaos_common::clock::Moment;
+use chaos_common::ids::{BrokerId, StepNumber};
+use chaos_common::masking::Masked;
+use chaos_probe::StepNudge;
+use chaos_recording::channel::EventSink;
+use chaos_recording::event::{Event, StepOutcome};
+use chaos_recording::steps::{Effect, RunEvent};
+use chaos_steps::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 
 #[derive(Debug)]
 pub(super) struct StepRecorder {
@@ -188,11 +188,11 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::model::{Down, Target};
-    use crate::record::channel;
-    use crate::record::step::StepLedger;
-    use crate::record::steps::{NodeEffect, Subject};
-    use crate::step::process::take_down;
+    use chaos_model::{Down, Target};
+    use chaos_recording::channel;
+    use chaos_recording::step::StepLedger;
+    use chaos_recording::steps::{NodeEffect, Subject};
+    use chaos_steps::process::take_down;
 
     fn stop_of(target: &Target, number: u32) -> NumberedStep {
         let operation = take_down(

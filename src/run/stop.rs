@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::record::steps::EndCause;
 use crate::ui::Screen;
 use crate::ui::printer::{self, Kind};
+use chaos_recording::steps::EndCause;
 
 const CTRL_Z_NOTICE: &str = "Ctrl-Z is ignored, because it would leave this run's faults in \
                              force. The run goes on; Ctrl-C undoes them and ends it, after `fg` \

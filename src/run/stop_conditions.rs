@@ -11,16 +11,16 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::RunError;
 use super::stop::Stop;
-use crate::analyze::Analysis;
-use crate::analyze::live::Live;
-use crate::analyze::maintenance::Detector;
-use crate::model::Expectation;
-use crate::plan::Scenario;
-use crate::record::channel::{CAPACITY, EventSink, EventSource};
-use crate::record::event::{Event, Phase, TimedEvent};
-use crate::record::steps::EndCause;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use chaos_analysis::Analysis;
+use chaos_analysis::live::Live;
+use chaos_analysis::maintenance::Detector;
+use chaos_model::Expectation;
+use chaos_plan::Scenario;
+use chaos_recording::channel::{CAPACITY, EventSink, EventSource};
+use chaos_recording::event::{Event, Phase, TimedEvent};
+use chaos_recording::steps::EndCause;
 
 const COMPLETION_INTERVAL: Duration = Duration::from_millis(250);
 const ABORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -152,15 +152,15 @@ async fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::{Clock, Moment};
-    use crate::record::channel::channel;
-    use crate::record::sample::Sample;
     use crate::ui::Style;
+    use chaos_common::clock::{Clock, Moment};
+    use chaos_recording::channel::channel;
+    use chaos_recording::sample::Sample;
 
     fn plan() -> Scenario {
         let text =
             "name = 'p'\nproducers = []\nabort-if = [{ metric = 'records.ok', is = '> 250' }]";
-        crate::plan::read("p.toml", text).unwrap().plan
+        chaos_plan::read("p.toml", text).unwrap().plan
     }
 
     /// 100 records in each second.

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::{RunOptions, Series};
-use crate::report::scorecard::Run;
 use crate::ui::colour::Tone;
+use chaos_report::scorecard::Run;
 
 /// Adds each run to `runs` as it ends.
 pub(crate) async fn run_suite(

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use super::handover::Handover;
-use crate::analyze::Analysis;
-use crate::analyze::load_test::progress::Progress;
-use crate::analyze::load_test::window::{Decision, WindowChoice};
-use crate::analyze::maintenance::Detector;
-use crate::plan::Scenario;
-use crate::record::apps::AppEvent;
-use crate::record::event::{Event, TimedEvent};
-use crate::record::load_test::LoadEvent;
+use chaos_analysis::Analysis;
+use chaos_analysis::load_test::progress::Progress;
+use chaos_analysis::load_test::window::{Decision, WindowChoice};
+use chaos_analysis::maintenance::Detector;
+use chaos_plan::Scenario;
+use chaos_recording::apps::AppEvent;
+use chaos_recording::event::{Event, TimedEvent};
+use chaos_recording::load_test::LoadEvent;
 
 #[derive(Debug)]
 pub(super) struct Supervisor {

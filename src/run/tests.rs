@@ -5,11 +5,11 @@ mod migration;
 
 use std::sync::Arc;
 
-use crate::clock::{Clock, Moment};
-use crate::fault::fake::FakeCluster;
-use crate::fault::{Guards, NumberedStep, Outcome, ResolvedNode, StepObserver, StepRunner};
-use crate::ids::StepNumber;
-use crate::plan::read;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::StepNumber;
+use chaos_plan::read;
+use chaos_steps::fault::fake::FakeCluster;
+use chaos_steps::fault::{Guards, NumberedStep, Outcome, ResolvedNode, StepObserver, StepRunner};
 
 #[derive(Debug)]
 struct Discard;

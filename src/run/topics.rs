@@ -14,22 +14,22 @@ use futures_util::future::join_all;
 
 use super::RunError;
 use super::error::TopicsError;
-use crate::cluster::existing::Survey;
-use crate::cluster::{ClusterError, Node, RunId};
-use crate::digits::listed;
-use crate::fault::operation;
-use crate::fault::operation::TimedStep;
-use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::{
+use chaos_cluster::existing::Survey;
+use chaos_cluster::{ClusterError, Node, RunId};
+use chaos_common::digits::listed;
+use chaos_common::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
+use chaos_common::ordering::{CollectTree, Tree};
+use chaos_kafka::admin::{
     Admin, AdminError, ClusterView, Election, End, NewTopic, Placement, rejects_placement,
 };
-use crate::kafka::wire::error::ErrorCode;
-use crate::model::TopicSpec;
-use crate::ordering::{CollectTree, Tree};
-use crate::plan::{Scenario, canary};
-use crate::record::steps::{Subject, TopicChange};
-use crate::record::unapplied::Unapplied;
-use crate::step::{self, new_topic};
+use chaos_kafka::wire::error::ErrorCode;
+use chaos_model::TopicSpec;
+use chaos_plan::{Scenario, canary};
+use chaos_recording::steps::{Subject, TopicChange};
+use chaos_recording::unapplied::Unapplied;
+use chaos_steps::fault::operation;
+use chaos_steps::fault::operation::TimedStep;
+use chaos_steps::new_topic;
 
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -110,7 +110,7 @@ pub(super) async fn create(
         ));
     }
     Ok(Created {
-        unapplied: step::unapplied(admin, &view, &new).await,
+        unapplied: chaos_steps::unapplied(admin, &view, &new).await,
         warnings,
     })
 }
@@ -540,12 +540,12 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::clock::Clock;
-    use crate::fault::operation::TimedStep;
-    use crate::kafka::admin::fake::one_broker;
-    use crate::kafka::admin::{PartitionView, TopicView};
-    use crate::model::Replication;
-    use crate::step::{create_topic, repeat};
+    use chaos_common::clock::Clock;
+    use chaos_kafka::admin::fake::one_broker;
+    use chaos_kafka::admin::{PartitionView, TopicView};
+    use chaos_model::Replication;
+    use chaos_steps::fault::operation::TimedStep;
+    use chaos_steps::{create_topic, repeat};
 
     fn spec(partitions: u32) -> TopicSpec {
         TopicSpec {
@@ -591,7 +591,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn creation_waits_until_the_leaders_serve_the_topic() {
         let (state, broker) = one_broker().await;
-        let node = crate::cluster::fixtures::node(1, Some(broker.host_port()));
+        let node = chaos_cluster::fixtures::node(1, Some(broker.host_port()));
         let serving = Arc::clone(&state);
         tokio::spawn(async move {
             for index in 0..2 {
@@ -609,7 +609,7 @@ mod tests {
         create(
             &admin,
             &[node],
-            &crate::plan::read("p.toml", text).unwrap().plan,
+            &chaos_plan::read("p.toml", text).unwrap().plan,
             None,
         )
         .await

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::Stop;
-use crate::audit::Ledger;
-use crate::cluster::ClusterError;
 use crate::ui::Screen;
-use crate::worker::Fleet;
+use chaos_audit::Ledger;
+use chaos_cluster::ClusterError;
+use chaos_engine::worker::Fleet;
 
 /// How long a run that ends early waits for its workers' results.
 const CUT_SHORT_MAX: Duration = Duration::from_secs(5);

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use super::colour::{Painter, Tone};
 use super::printer::{Kind, Printer};
 use super::{Draw, kind_of, metrics};
-use crate::analyze::live::LiveGroup;
-use crate::clock::{Clock, Moment};
+use chaos_analysis::live::LiveGroup;
+use chaos_common::clock::{Clock, Moment};
 
 /// Limits redraws so that the display does not slow the run.
 const DRAWS_PER_SECOND: u8 = 5;

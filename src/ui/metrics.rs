@@ -1,8 +1,8 @@
 //! Formats a group's live metrics as one line.
 
 use super::colour::{Painter, Tone};
-use crate::analyze::live::{LiveGroup, LiveRole, Progress};
-use crate::digits::{counted, grouped};
+use chaos_analysis::live::{LiveGroup, LiveRole, Progress};
+use chaos_common::digits::{counted, grouped};
 
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     let mut text = match group.role {

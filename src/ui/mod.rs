@@ -16,8 +16,8 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::analyze::live::LiveGroup;
-use crate::clock::Clock;
+use chaos_analysis::live::LiveGroup;
+use chaos_common::clock::Clock;
 use colour::{Painter, Tone};
 use parking_lot::{Mutex, MutexGuard};
 use printer::Kind;

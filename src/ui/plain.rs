@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::colour::{Painter, Tone};
 use super::printer::Printer;
 use super::{Draw, kind_of, metrics};
-use crate::analyze::live::LiveGroup;
-use crate::clock::{Clock, Moment};
+use chaos_analysis::live::LiveGroup;
+use chaos_common::clock::{Clock, Moment};
 
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 

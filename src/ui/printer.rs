@@ -19,7 +19,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 use rustix::termios::{LocalModes, tcgetattr, tcgetpgrp};
 
-use crate::digits::counted;
+use chaos_common::digits::counted;
 
 /// While this much is waiting for the reader, further progress is dropped.
 const QUEUED_BYTES_MAX: usize = 16 << 20;

@@ -5,22 +5,22 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::ids::{HostPort, PartitionIndex, TopicName};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
-use kafka_chaos::kafka::net::connector::Connector;
-use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::wire::headers::Headers;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{HostPort, PartitionIndex, TopicName};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
+use chaos_kafka::net::connector::Connector;
+use chaos_kafka::net::producer::{Producer, Record};
+use chaos_kafka::wire::headers::Headers;
 use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, ProducerId};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::io::DuplexStream;
 
-use super::fake_broker::{Call, Reply, messages, prefixed, serve};
 use super::samples::{api_versions, metadata};
 use super::{lock_allocator, peak_bytes_of};
+use chaos_fake_broker::{Call, Reply, messages, prefixed, serve};
 
 /// Memory that a client may use in addition to its buffers, whatever its brokers send.
 const BYTES_MAX: usize = 8 * 1024 * 1024;

@@ -1,7 +1,7 @@
 //! Feeds corrupt bytes to the frame reader and every decoder.
 
 use bytes::Bytes;
-use kafka_chaos::kafka::wire::frame::{FRAME_BYTES_MAX, FrameReader};
+use chaos_kafka::wire::frame::{FRAME_BYTES_MAX, FrameReader};
 use proptest::prelude::*;
 
 use super::samples::{self, Sample, metadata};

@@ -1,9 +1,9 @@
 //! Feeds a corrupt metadata log to the batch reader, the record decoder and the metadata image.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_chaos::kafka::raft::image::Image;
-use kafka_chaos::kafka::raft::record::{ControlRecord, MetadataRecord};
-use kafka_chaos::kafka::wire::log::next_batch;
+use chaos_kafka::raft::image::Image;
+use chaos_kafka::raft::record::{ControlRecord, MetadataRecord};
+use chaos_kafka::wire::log::next_batch;
 use proptest::prelude::*;
 
 use super::{lock_allocator, peak_bytes_of};

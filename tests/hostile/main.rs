@@ -6,8 +6,6 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod driver;
-#[path = "../support/fake_broker/mod.rs"]
-mod fake_broker;
 mod frames;
 mod log;
 mod samples;

@@ -1,7 +1,7 @@
 //! Well-formed responses of every kind, for the tests to corrupt.
 
 use bytes::Bytes;
-use kafka_chaos::kafka::wire::frame::decode_response;
+use chaos_kafka::wire::frame::decode_response;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
@@ -71,8 +71,8 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 use uuid::Uuid;
 
-use super::fake_broker::encode;
-use super::fake_broker::messages::{self, text};
+use chaos_fake_broker::encode;
+use chaos_fake_broker::messages::{self, text};
 
 /// A response frame without its length prefix, and its decoder.
 pub(crate) struct Sample {

@@ -12,10 +12,10 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
+use chaos_report::replay::Replay;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use kafka_chaos::report::replay::Replay;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -108,7 +108,7 @@ fn a_plan_for_pods_cannot_choose_when_they_return() {
     let parse = |step: &str, pods: &str| {
         let text =
             format!("name = 'p'\nproducers = []\nstep = [{{ at = '0s', {step} }}]\n[pods]\n{pods}");
-        kafka_chaos::plan::read("p.toml", &text)
+        chaos_plan::read("p.toml", &text)
             .map(|checked| checked.plan.steps[0].operation.summary.clone())
             .unwrap_or_else(|problems| problems.to_string())
     };

@@ -17,7 +17,7 @@ mod secrets;
 
 use std::process::Command;
 
-use kafka_chaos::ids::HostPort;
+use chaos_common::ids::HostPort;
 use tempfile::TempDir;
 
 use self::matrix::{Started, State};

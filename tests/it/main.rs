@@ -21,8 +21,6 @@ mod compare;
 mod damage;
 mod documents;
 mod extreme_files;
-#[path = "../support/fake_broker/mod.rs"]
-mod fake_broker;
 mod figures;
 mod fleet;
 mod flows;

@@ -1,10 +1,10 @@
-//! Diagnostics of `plan::read` for invalid plans: each kind of problem, several at once, and no
+//! Diagnostics of `chaos_plan::read` for invalid plans: each kind of problem, several at once, and no
 //! panics.
 
 use std::fmt::Write as _;
 
-use kafka_chaos::model::{LinkNeeds, Load, TopicList};
-use kafka_chaos::plan::{self, Problems, Severity};
+use chaos_model::{LinkNeeds, Load, TopicList};
+use chaos_plan::{Problems, Severity};
 use proptest::prelude::*;
 
 /// A valid plan, which each case breaks in one place.
@@ -61,7 +61,7 @@ is = "== 0"
 "#;
 
 pub(crate) fn problems(text: &str) -> Problems {
-    match plan::read("plan.toml", text) {
+    match chaos_plan::read("plan.toml", text) {
         Ok(checked) => checked.warnings,
         Err(problems) => problems,
     }
@@ -448,7 +448,7 @@ fn requesters() {
         "link = { from = \"clients\", to = 2, group = \"storm\", fault = \"reset\" }",
         1,
     );
-    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", &text).unwrap().plan;
     let [storm] = &plan.requesters[..] else {
         panic!()
     };
@@ -494,7 +494,7 @@ fn links_from_clients() {
         "to = \"all\", group = \"steady\", delay = \"50ms\", jitter = \"50ms\", rate = \"1 MB/s\"",
         "to = \"all\", fault = \"none\"",
     );
-    let plan = plan::read("plan.toml", &BASE.replacen(ROLLING, &valid, 1))
+    let plan = chaos_plan::read("plan.toml", &BASE.replacen(ROLLING, &valid, 1))
         .unwrap()
         .plan;
     assert_eq!(
@@ -553,12 +553,12 @@ fn a_lost_quorum_is_a_warning_and_not_with_dedicated_controllers() {
         "kill = { broker = 3 }\n[[step]]\nat = \"20s\"\nkill = { broker = 1 }",
         1,
     );
-    let checked = plan::read("plan.toml", &both).unwrap();
+    let checked = chaos_plan::read("plan.toml", &both).unwrap();
     assert_eq!(checked.warnings.count(Severity::Warning), 1);
     insta::assert_snapshot!(checked.warnings);
     let dedicated = both.replacen("nodes = 3", "brokers = 3\ncontrollers = 1", 1);
     assert!(
-        plan::read("plan.toml", &dedicated)
+        chaos_plan::read("plan.toml", &dedicated)
             .unwrap()
             .warnings
             .is_empty()
@@ -574,7 +574,7 @@ fn a_cluster_that_cannot_do_what_the_plan_asks_is_a_warning() {
             "name = 'x'\n{load}\ncluster = {{ {cluster} }}\n[[step]]\nat = '0s'\nrestart = {{ \
              broker = {step} }}"
         );
-        plan::read("plan.toml", &text).unwrap().warnings
+        chaos_plan::read("plan.toml", &text).unwrap().warnings
     };
     let transactions = "config = { 'transaction.state.log.replication.factor' = 3 }";
     for (cluster, target, expected) in [
@@ -607,7 +607,7 @@ fn a_cluster_that_cannot_do_what_the_plan_asks_is_a_warning() {
 
 #[test]
 fn a_valid_plan_is_parsed_into_the_model() {
-    let plan = plan::read("plan.toml", BASE).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", BASE).unwrap().plan;
     let topics: Vec<&str> = plan
         .topics
         .iter()
@@ -654,7 +654,7 @@ fn steps_are_in_order_of_time_not_of_the_file() {
         .replacen("at = \"0s\"\nkill", "at = \"12s\"\nkill", 1)
         .replacen("at = \"10s\"\nstart", "at = \"13s\"\nstart", 1);
     let text = text.replacen("at = \"20s\"", "at = \"1s\"", 1);
-    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", &text).unwrap().plan;
     let order: Vec<&str> = plan
         .steps
         .iter()
@@ -682,7 +682,7 @@ proptest! {
                 text.replace_range(start..end, &insert);
             }
         }
-        if let Err(problems) = plan::read("plan.toml", &text) {
+        if let Err(problems) = chaos_plan::read("plan.toml", &text) {
             prop_assert!(!problems.render(true).is_empty() && !problems.lines().is_empty());
         }
     }
@@ -693,7 +693,7 @@ proptest! {
         let from = from % lines.len();
         let to = to % lines.len();
         lines.swap(from, to);
-        let _ = plan::read("plan.toml", &lines.join("\n"));
+        let _ = chaos_plan::read("plan.toml", &lines.join("\n"));
     }
 }
 
@@ -704,7 +704,7 @@ fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
             .lines()
             .concat()
     };
-    let min_ms = kafka_chaos::record::event::GAP_MIN_US / 1000;
+    let min_ms = chaos_recording::event::GAP_MIN_US / 1000;
     assert_eq!(check(&format!("{min_ms}ms")), "");
     for ms in [0, min_ms - 1] {
         assert!(
@@ -717,10 +717,12 @@ fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
 
 #[test]
 fn the_outage_threshold_can_be_varied() {
-    let variants = plan::vary::variants(
+    let variants = chaos_plan::vary::variants(
         "plan.toml",
         BASE,
-        &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())],
+        &[chaos_plan::vary::Change::Vary(
+            "outage-threshold=200ms,2s".into(),
+        )],
     )
     .unwrap();
     let stored = [0, 1].map(|index| {

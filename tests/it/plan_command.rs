@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use chaos_plan::{show, template};
 use clap::Parser;
 use kafka_chaos::cli::plan::{PlanArgs, run};
-use kafka_chaos::plan::{self, show, template};
 
 #[derive(Parser)]
 struct App {
@@ -252,7 +252,7 @@ fn a_new_plan_is_valid_and_named() {
             chaos_plan(&["check", file.to_str().unwrap()]),
             (0, format!("{}: ok\n", file.display()))
         );
-        assert_eq!(plan::read_file(&file).unwrap().plan.name, "mine");
+        assert_eq!(chaos_plan::read_file(&file).unwrap().plan.name, "mine");
     }
 }
 
@@ -446,7 +446,8 @@ is = "<= 12s"
 
 #[test]
 fn show_says_all_of_a_plan() {
-    let checked = plan::read("rich.toml", RICH).unwrap_or_else(|problems| panic!("{problems}"));
+    let checked =
+        chaos_plan::read("rich.toml", RICH).unwrap_or_else(|problems| panic!("{problems}"));
     insta::assert_snapshot!("show_text", show::to_text(&checked.plan));
     insta::assert_snapshot!(
         "show_json",

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, Parsed, PlanError};
+use chaos_plan::vary::{self, Change};
+use chaos_plan::{Parsed, PlanError};
 use kafka_chaos::run::compare::Manifest;
 use tempfile::TempDir;
 
@@ -32,7 +32,7 @@ fn folder(plan: &str, file: impl AsRef<[u8]>) -> TempDir {
 
 /// The files are deleted before this returns.
 fn load(plan: &str, file: impl AsRef<[u8]>) -> Result<Parsed, PlanError> {
-    plan::read_file(&folder(plan, file).path().join("plan.toml"))
+    chaos_plan::read_file(&folder(plan, file).path().join("plan.toml"))
 }
 
 fn run(folder: &TempDir, arguments: &str) -> (Option<i32>, String) {
@@ -201,7 +201,7 @@ fn unusable_files_are_rejected_without_showing_their_content() {
         );
     }
     assert!(
-        plan::read("plan.toml", PLAN)
+        chaos_plan::read("plan.toml", PLAN)
             .unwrap_err()
             .to_string()
             .contains("conf/a.properties has not been read")

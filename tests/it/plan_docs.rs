@@ -1,7 +1,6 @@
 //! The examples in `docs/plans.md` are valid plans.
 
-use kafka_chaos::plan;
-use kafka_chaos::plan::producer_config::librdkafka;
+use chaos_plan::producer_config::librdkafka;
 
 fn page() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/plans.md")).unwrap()
@@ -19,12 +18,12 @@ fn examples(page: &str) -> Vec<String> {
 fn the_examples_are_valid() {
     let examples = examples(&page());
     let whole = &examples[0];
-    assert!(plan::read("plan.toml", whole).is_ok_and(|checked| checked.warnings.is_empty()));
+    assert!(chaos_plan::read("plan.toml", whole).is_ok_and(|checked| checked.warnings.is_empty()));
     let start = whole.find("[[step]]").unwrap();
     let end = whole.find("[[expect]]").unwrap();
     for piece in &examples[1..] {
         let text = format!("{}{piece}\n{}", &whole[..start], &whole[end..]);
-        if let Err(problems) = plan::read("plan.toml", &text) {
+        if let Err(problems) = chaos_plan::read("plan.toml", &text) {
             panic!("{problems}");
         }
     }
@@ -32,14 +31,15 @@ fn the_examples_are_valid() {
 
 #[test]
 fn the_plan_in_the_readme_is_valid() {
-    let checked = plan::read("kill.toml", &examples(include_str!("../../README.md"))[0]).unwrap();
+    let checked =
+        chaos_plan::read("kill.toml", &examples(include_str!("../../README.md"))[0]).unwrap();
     assert!(checked.warnings.is_empty());
 }
 
 #[test]
 fn the_load_test_in_the_tutorial_is_valid() {
     let page = include_str!("../../docs/tutorial.md");
-    let checked = plan::read("load.toml", &examples(page)[0]).unwrap();
+    let checked = chaos_plan::read("load.toml", &examples(page)[0]).unwrap();
     assert!(checked.warnings.is_empty() && checked.plan.steps.is_empty());
 }
 
@@ -74,7 +74,7 @@ fn the_actions_are_valid() {
         };
         let action = action.replace("to = 6", "to = 7");
         let text = format!("{}{before}{action}\n\n{}", &whole[..start], &whole[end..]);
-        if let Err(problems) = plan::read("plan.toml", &text) {
+        if let Err(problems) = chaos_plan::read("plan.toml", &text) {
             panic!("{problems}");
         }
     }

@@ -1,7 +1,5 @@
 //! Expectations of plans: their metrics, windows and bounds.
 
-use kafka_chaos::plan;
-
 use crate::plan_check::{BASE, KILL, ROLLING, diagnostics_of, problems};
 
 #[test]
@@ -95,7 +93,7 @@ fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
             1,
         );
         let checked =
-            plan::read("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}"));
+            chaos_plan::read("plan.toml", &text).unwrap_or_else(|problems| panic!("{problems}"));
         assert_eq!(
             checked.plan.expectations[0]
                 .window
@@ -110,7 +108,7 @@ fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
         "is = \"== 0\"\nexcept = [\"step 1\", \"rolling\"]",
         1,
     );
-    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", &text).unwrap().plan;
     assert_eq!(
         plan.expectations[0].to_string(),
         "records.failed == 0 except the plan's step 1, rolling"
@@ -154,7 +152,7 @@ fn bounds_have_the_metrics_units() {
         let text = BASE
             .replacen("\"records.failed\"", &format!("\"{metric}\""), 1)
             .replacen("== 0", is, 1);
-        let plan = plan::read("plan.toml", &text)
+        let plan = chaos_plan::read("plan.toml", &text)
             .unwrap_or_else(|problems| panic!("{problems}"))
             .plan;
         assert!(

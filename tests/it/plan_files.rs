@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use kafka_chaos::plan::{self, reference, schema};
+use chaos_plan::{reference, schema};
 
 /// From `chaos run` until the load begins.
 const CLUSTER_START: Duration = Duration::from_secs(20);
@@ -36,7 +36,7 @@ fn shipped() -> Vec<PathBuf> {
 fn shipped_plans_are_valid_described_and_short_enough() {
     for file in shipped() {
         let checked =
-            plan::read_file(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
+            chaos_plan::read_file(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
         let plan = checked.plan;
         assert_eq!(
             checked.warnings.iter().count() > 0,
@@ -134,7 +134,7 @@ fn the_schema_rejects_what_check_rejects() {
             "the schema takes {to:?}"
         );
         assert!(
-            plan::read("plan.toml", &text).is_err(),
+            chaos_plan::read("plan.toml", &text).is_err(),
             "check takes {to:?}"
         );
     }

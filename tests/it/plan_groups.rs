@@ -1,7 +1,5 @@
 //! `[[consumer-groups]]`, member steps and transactions in plans.
 
-use kafka_chaos::plan;
-
 const HEAD: &str = r#"
 name = "groups"
 topic = [{ name = "in", partitions = 2, replication = 1 }, { name = "out", partitions = 1, replication = 1 }]
@@ -21,7 +19,7 @@ fn steps(actions: &str) -> String {
 
 #[track_caller]
 fn assert_rejected(text: &str, message: &str) {
-    let shown = plan::read("p.toml", text)
+    let shown = chaos_plan::read("p.toml", text)
         .err()
         .unwrap_or_else(|| panic!("accepted: {text}"))
         .render(false);
@@ -160,6 +158,6 @@ fn groups_and_their_steps_are_shown() {
                    rolling = { group = 'g', then = 'groups-stable' }; link = { from = 'clients', \
                    group = 'g', to = 'coordinator-of(g)', delay = '1s' }; kill = { broker = \
                    'transaction-coordinator-of(g/2)' }";
-    let checked = plan::read("p.toml", &format!("{HEAD}{group}{}", steps(actions))).unwrap();
-    insta::assert_snapshot!(plan::show::to_text(&checked.plan));
+    let checked = chaos_plan::read("p.toml", &format!("{HEAD}{group}{}", steps(actions))).unwrap();
+    insta::assert_snapshot!(chaos_plan::show::to_text(&checked.plan));
 }

@@ -1,7 +1,7 @@
 //! What people type before they have read the reference is accepted, or gets the line to write.
 
-use kafka_chaos::model::Load;
-use kafka_chaos::plan::{self, Severity};
+use chaos_model::Load;
+use chaos_plan::Severity;
 
 use crate::plan_check::{BASE, KILL, ROLLING, problems};
 
@@ -213,7 +213,7 @@ fn a_rate_in_bytes_is_divided_by_the_mean_size() {
             500.0,
         ),
     ] {
-        let load = plan::read("p.toml", &with(rate, record))
+        let load = chaos_plan::read("p.toml", &with(rate, record))
             .unwrap()
             .plan
             .producers[0]

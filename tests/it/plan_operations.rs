@@ -1,6 +1,6 @@
 //! Plans that rehearse operations: racks, bootstrap lists, images, upgrades, replacements and ACLs.
 
-use kafka_chaos::plan::{self, Parsed};
+use chaos_plan::Parsed;
 
 use crate::program;
 
@@ -17,12 +17,12 @@ fn text(cluster: &str, actions: &[&str]) -> String {
 }
 
 fn valid(text: &str) -> Parsed {
-    plan::read("plan.toml", text).unwrap_or_else(|error| panic!("{}", error.render(false)))
+    chaos_plan::read("plan.toml", text).unwrap_or_else(|error| panic!("{}", error.render(false)))
 }
 
 #[track_caller]
 fn assert_rejected(text: &str, expected: &str) {
-    let message = plan::read("plan.toml", text).map_or_else(
+    let message = chaos_plan::read("plan.toml", text).map_or_else(
         |error| error.render(false),
         |_| "the plan is valid".to_owned(),
     );
@@ -118,7 +118,7 @@ fn a_bootstrap_list_mixes_brokers_and_dead_loopback_addresses() {
     };
     let mixed = "['127.0.0.1:9', 'broker(2)', '[::1]:9', 'localhost:9']";
     for text in [producers(mixed), consumers(mixed)] {
-        let shown = plan::show::to_text(&valid(&text).plan);
+        let shown = chaos_plan::show::to_text(&valid(&text).plan);
         assert!(
             shown.contains("bootstrap 127.0.0.1:9, broker(2), [::1]:9, localhost:9"),
             "{shown}"

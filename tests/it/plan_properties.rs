@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use kafka_chaos::model::Load;
-use kafka_chaos::plan::producer_config::librdkafka::translate;
-use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, Parsed, Severity, schema};
+use chaos_model::Load;
+use chaos_plan::producer_config::librdkafka::translate;
+use chaos_plan::vary::{self, Change};
+use chaos_plan::{Parsed, Severity, schema};
 
 use crate::plan_check::{BASE, ROLLING, problems};
 
@@ -15,7 +15,7 @@ const MATCHING: &str = include_str!("../data/properties/matching-protocol.toml")
 const LIBRDKAFKA: &str = include_str!("../data/properties/librdkafka-names.toml");
 
 fn checked(text: &str) -> Parsed {
-    plan::read("plan.toml", text).unwrap_or_else(|problems| panic!("{problems}"))
+    chaos_plan::read("plan.toml", text).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 pub(crate) fn joined(config: &BTreeMap<String, String>) -> String {
@@ -101,7 +101,7 @@ fn an_invalid_value_under_a_variable_name_is_ignored_as_in_the_release() {
             .any(|problem| problem.severity == Severity::Warning && problem.message == warning),
         "{warnings}"
     );
-    assert!(plan::read("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
+    assert!(chaos_plan::read("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_secret_under_a_variable_name_is_ignored_as_in_the_release_and_never_shown()
             "{} {:?} {}",
             checked.warnings,
             checked.plan.cluster.config,
-            plan::show::to_json(&checked.plan)
+            chaos_plan::show::to_json(&checked.plan)
         );
         assert!(
             shown.contains(&format!("`{name}` is ignored: a plan cannot set secrets"))

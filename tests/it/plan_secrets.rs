@@ -1,7 +1,7 @@
 //! A secret in a plan or in `--vary` is neither printed nor stored.
 
-use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, show};
+use chaos_plan::show;
+use chaos_plan::vary::{self, Change};
 use kafka_chaos::run::compare::Manifest;
 
 use crate::plan_check::BASE;
@@ -37,7 +37,7 @@ fn diagnostics_mask_secrets() {
         "password = 'made-up'\npassword = 'made-up'",
         "[cluster.security]\nprotocol = 'SASL_SSL'\npassword = 'made-up'",
     ] {
-        let problems = plan::read("plan.toml", &BASE.replace(CONFIG, lines)).unwrap_err();
+        let problems = chaos_plan::read("plan.toml", &BASE.replace(CONFIG, lines)).unwrap_err();
         assert_masked(&format!("{problems} {problems:?} {:?}", problems.lines()));
     }
 }
@@ -111,7 +111,7 @@ fn an_accepted_secret_reaches_only_the_broker() {
     );
     let text = text
         + "[[step]]\nat = '90s'\nconfig = { broker = 2, set = { 'plugin.api.key' = 'made-up' } }";
-    let checked = plan::read("plan.toml", &text).unwrap();
+    let checked = chaos_plan::read("plan.toml", &text).unwrap();
     assert_eq!(
         checked.plan.cluster.config["delegation.token.secret.key"],
         SECRET
@@ -139,7 +139,7 @@ fn an_accepted_secret_reaches_only_the_broker() {
 fn a_secret_in_a_comment_does_not_prevent_resuming() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("# password = 'made-up'\n{BASE}")).unwrap();
-    let manifest = manifest(&plan::read_file(file.path()).unwrap().plan);
+    let manifest = manifest(&chaos_plan::read_file(file.path()).unwrap().plan);
     assert_masked(&manifest.plan_text);
     assert_eq!(manifest.variants("stored".as_ref()).unwrap().len(), 1);
 }
@@ -192,7 +192,7 @@ fn a_rejected_assignment_does_not_show_the_value_of_a_variable() {
     }
 }
 
-fn manifest(plan: &plan::Scenario) -> Manifest {
+fn manifest(plan: &chaos_plan::Scenario) -> Manifest {
     Manifest::of(
         plan,
         &[],

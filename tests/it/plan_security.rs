@@ -1,7 +1,6 @@
 //! `[cluster.security]` in plans: its valid settings, and the features that conflict with it.
 
-use kafka_chaos::model::PasswordSource;
-use kafka_chaos::plan;
+use chaos_model::PasswordSource;
 
 use crate::plan_check::{BASE, KILL, diagnostics_of, problems};
 
@@ -125,7 +124,7 @@ fn no_property_of_a_plan_holds_a_secret() {
 #[test]
 fn a_plan_names_the_source_of_the_password() {
     let security_of = |lines: &str| {
-        plan::read("plan.toml", &secured(lines))
+        chaos_plan::read("plan.toml", &secured(lines))
             .unwrap()
             .plan
             .cluster

@@ -1,7 +1,6 @@
-//! Diagnostics of `plan::read` for invalid or ineffective steps, by action.
+//! Diagnostics of `chaos_plan::read` for invalid or ineffective steps, by action.
 
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::plan;
+use chaos_common::ids::BrokerId;
 
 use crate::plan_check::{BASE, ROLLING, diagnostics_of, problems};
 
@@ -37,7 +36,7 @@ fn add_broker() {
         "kill = { broker = 6 }",
     ];
     let text = BASE.replacen(ROLLING, &valid.join("\n[[step]]\nat = \"30s\"\n"), 1);
-    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", &text).unwrap().plan;
     assert_eq!(plan.cluster.joiners(), [4, 5, 6].map(BrokerId));
 }
 
@@ -151,7 +150,7 @@ fn steps_are_shown_in_words() {
         "disconnect = { broker = \"follower-of(orders/0)\" }",
     ];
     let text = BASE.replacen(ROLLING, &actions.join("\n[[step]]\nat = \"30s\"\n"), 1);
-    let plan = plan::read("plan.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("plan.toml", &text).unwrap().plan;
     insta::assert_snapshot!(
         plan.steps
             .iter()
@@ -180,8 +179,8 @@ fn disconnect_and_connect() {
     insta::assert_snapshot!("on_the_hosts_network", problems(&on_host));
 }
 
-fn parsed(action: &str) -> plan::Scenario {
-    plan::read("plan.toml", &BASE.replacen(ROLLING, action, 1))
+fn parsed(action: &str) -> chaos_plan::Scenario {
+    chaos_plan::read("plan.toml", &BASE.replacen(ROLLING, action, 1))
         .unwrap()
         .plan
 }
@@ -196,7 +195,9 @@ fn clients_recovered_needs_producers() {
             "name = \"p\"\n[[requesters]]\nname = \"r\"\nrate = \"1/s\"\n[[step]]\nat = \
              \"0s\"\n{action}\n"
         );
-        let problems = plan::read("plan.toml", &text).unwrap_err().render(false);
+        let problems = chaos_plan::read("plan.toml", &text)
+            .unwrap_err()
+            .render(false);
         assert!(
             problems.contains("`clients-recovered` requires producers, but the plan has none"),
             "{problems}"

@@ -1,8 +1,8 @@
 //! `metadata = "zookeeper"`: its layout, and what a plan cannot combine with it.
 
-use kafka_chaos::model::Layout;
-use kafka_chaos::plan::vary::{self, Change};
-use kafka_chaos::plan::{self, show};
+use chaos_model::Layout;
+use chaos_plan::show;
+use chaos_plan::vary::{self, Change};
 
 use crate::plan_check::problems;
 
@@ -33,7 +33,7 @@ fn zookeeper_servers_are_numbered_after_the_brokers() {
         ),
     ];
     for (nodes, brokers, controllers, expected) in rows {
-        let plan = plan::read("p.toml", &text(&format!("kafka = '3.9'\n{nodes}"), &[]))
+        let plan = chaos_plan::read("p.toml", &text(&format!("kafka = '3.9'\n{nodes}"), &[]))
             .unwrap()
             .plan;
         assert_eq!(
@@ -129,7 +129,7 @@ fn the_controller_is_a_broker_and_zookeeper_can_lose_its_majority() {
 fn properties_without_effect_are_reported() {
     let config = "kafka = '3.9'\nconfig = { 'zookeeper.connect' = 'zk:2181', \
                   'broker.session.timeout.ms' = 5000 }";
-    let checked = plan::read("p.toml", &text(config, &[])).unwrap();
+    let checked = chaos_plan::read("p.toml", &text(config, &[])).unwrap();
     assert!(
         !checked
             .plan

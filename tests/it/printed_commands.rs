@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use kafka_chaos::report::replay::Replay;
+use chaos_report::replay::Replay;
 use serde_json::Value;
 
 use crate::program::{chaos, text};

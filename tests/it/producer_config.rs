@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::plan::producer_config::{Support, Value, settings};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_plan::producer_config::{Support, Value, settings};
 
 /// A value of this type that passes the plan's validation.
 fn sample(value: Value) -> String {

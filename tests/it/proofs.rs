@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::record::event_reader::EventReader;
-use kafka_chaos::report::replay::Replay;
+use chaos_recording::event_reader::EventReader;
+use chaos_report::replay::Replay;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use toml::Table;

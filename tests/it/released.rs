@@ -15,9 +15,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use kafka_chaos::record::event_reader::EventReader;
-use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::report::results::Results;
+use chaos_recording::event_reader::EventReader;
+use chaos_recording::folder::RunFolder;
+use chaos_report::results::Results;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -1,372 +1,228 @@
-//! Enforces the import rules: reads every file in `src/` and fails on a module dependency that the
-//! table does not allow.
-//!
-//! Paths are found in the text with comments and string literals blanked: `use crate::...` with its
-//! groups, and `crate::x::...` in code. A chain of `super::` that leaves the module is rejected,
-//! because it would hide a dependency.
+//! The rules about the source that Cargo and the compiler cannot enforce. They read it as text, with
+//! comments and literals blanked.
 
 mod paths;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use self::paths::{code_of, paths_of};
 
-/// Modules that every module may use.
-const COMMON: [&str; 12] = [
-    "bounded",
-    "clock",
-    "ids",
-    "digits",
-    "files",
-    "subprocess",
-    "gzip",
-    "masking",
-    "ordering",
-    "retry",
-    "sorted_map",
-    "varint",
-];
-
-/// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below
-/// it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 38] = [
-    ("bounded", &[]),
-    ("clock", &[]),
-    ("ids", &[]),
-    ("digits", &[]),
-    ("files", &[]),
-    ("subprocess", &[]),
-    ("gzip", &[]),
-    ("masking", &[]),
-    ("ordering", &[]),
-    ("retry", &[]),
-    ("sorted_map", &[]),
-    ("varint", &[]),
-    ("confinement", &[]),
-    ("kafka", &[]),
-    ("model", &[]),
-    ("record", &["kafka::wire::error", "kafka::wire::names"]),
-    ("grammar", &["model"]),
-    ("properties", &["grammar", "model"]),
+/// A module, and the modules of its crate that it may not use. Cargo orders only whole crates.
+const FORBIDDEN: [(&str, &[&str]); 13] = [
     (
-        "load",
+        "crates/kafka/src/wire",
         &[
-            "model",
-            "kafka::wire::headers",
-            "kafka::wire::log",
-            "kafka::wire::step_marker",
-        ],
-    ),
-    ("cluster", &["confinement", "kafka", "model"]),
-    ("audit", &["kafka", "load", "model", "record"]),
-    (
-        "judge",
-        &[
-            "model",
-            "record",
-            "kafka::admin::GroupView",
-            "kafka::proxy",
-            "kafka::wire",
-            "audit::apps",
-            "audit::flow",
-            "audit::service",
-        ],
-    ),
-    ("probe", &["kafka", "properties::server_config", "record"]),
-    (
-        "member",
-        &[
-            "cluster",
-            "load::payload",
-            "model",
-            "record::evidence",
-            "record::groups",
+            "event",
+            "metadata",
+            "core",
+            "net",
+            "admin",
+            "proxy",
+            "raft",
+            "zookeeper",
         ],
     ),
     (
-        "fault",
+        "crates/kafka/src/metadata",
         &[
-            "cluster",
-            "kafka::admin",
-            "model",
-            "record::steps",
-            "audit::Ledger",
-            "member::control",
+            "event",
+            "core",
+            "net",
+            "admin",
+            "proxy",
+            "raft",
+            "zookeeper",
         ],
     ),
     (
-        "step",
-        &[
-            "model",
-            "grammar",
-            "properties",
-            "fault",
-            "cluster",
-            "record::steps",
-            "record::unapplied",
-            "kafka::admin",
-            "kafka::proxy",
-            "kafka::wire::names",
-            "kafka::zookeeper",
-            "member::control",
-        ],
+        "crates/kafka/src/core",
+        &["net", "admin", "proxy", "raft", "zookeeper"],
     ),
     (
-        "plan",
-        &[
-            "model",
-            "grammar",
-            "properties",
-            "step",
-            "fault::operation",
-            "record::steps",
-            "cluster::runtime::Capability",
-            "kafka::properties",
-            "kafka::proxy::errors",
-            "kafka::wire::error",
-            "kafka::wire::names",
-        ],
+        "crates/kafka/src/net",
+        &["admin", "proxy", "raft", "zookeeper"],
     ),
     (
-        "engine",
-        &[
-            "audit",
-            "judge",
-            "kafka",
-            "load",
-            "record",
-            "model",
-            "properties",
-            "plan::Scenario",
-            "cluster",
-            "confinement",
-            "member",
-        ],
+        "crates/kafka/src/admin",
+        &["core", "proxy", "raft", "zookeeper"],
     ),
     (
-        "worker",
+        "crates/kafka/src/proxy",
         &[
-            "audit",
-            "judge::Ending",
-            "cluster",
-            "engine",
-            "kafka",
-            "load::content",
-            "member",
-            "model",
-            "plan",
-            "record",
+            "event",
+            "metadata",
+            "core",
+            "net",
+            "admin",
+            "raft",
+            "zookeeper",
         ],
     ),
+    ("crates/kafka/src/raft", &["core", "proxy", "zookeeper"]),
+    ("crates/config/src/grammar", &["properties"]),
     (
-        "analyze",
-        &[
-            "properties::server_config",
-            "judge",
-            "record",
-            "model",
-            "plan::command",
-            "plan::read",
-            "plan::vary",
-            "plan::Scenario",
-            "kafka::wire::error",
-            "kafka::wire::names",
-        ],
+        "crates/analysis/src/explanation",
+        &["evidence", "layers", "incident"],
     ),
-    (
-        "hunt",
-        &[
-            "analyze",
-            "judge",
-            "record",
-            "model",
-            "kafka::proxy::errors",
-            "plan::suite",
-        ],
-    ),
-    (
-        "report",
-        &[
-            "analyze",
-            "hunt",
-            "record",
-            "model::secret",
-            "model::suite",
-            "judge",
-        ],
-    ),
-    ("ui", &["analyze"]),
-    (
-        "run",
-        &[
-            "audit",
-            "model",
-            "properties",
-            "plan",
-            "step",
-            "cluster",
-            "fault",
-            "kafka",
-            "load",
-            "engine",
-            "judge",
-            "probe",
-            "record",
-            "analyze",
-            "hunt",
-            "report",
-            "ui",
-            "member::control",
-            "member::heartbeat",
-            "worker",
-        ],
-    ),
-    (
-        "cli",
-        &[
-            "run",
-            "model",
-            "grammar",
-            "plan",
-            "step::plan_state::release",
-            "fault::operation",
-            "analyze",
-            "hunt",
-            "report",
-            "ui",
-            "cluster",
-            "probe",
-            "kafka",
-            "member",
-            "confinement::reaper",
-            "worker",
-            "record::run::low_opt_level",
-        ],
-    ),
-    ("main", &["cli"]),
-    ("lib", &[]),
-    ("docs", &[]),
-];
-
-/// The same rules inside `kafka`: `wire` depends on nothing, and `core` uses no sockets.
-const ALLOWED_IN_KAFKA: [(&str, &[&str]); 11] = [
-    ("wire", &[]),
-    ("properties", &[]),
-    ("event", &["wire"]),
-    ("metadata", &["wire"]),
-    ("core", &["wire", "event", "metadata"]),
-    ("net", &["wire", "event", "metadata", "core", "properties"]),
-    ("admin", &["wire", "metadata", "net"]),
-    ("proxy", &["wire"]),
-    ("raft", &["wire", "net", "admin"]),
-    ("zookeeper", &["raft"]),
-    (
-        "mod",
-        &[
-            "wire", "event", "metadata", "core", "net", "admin", "proxy", "raft",
-        ],
-    ),
+    ("crates/analysis/src/evidence", &["layers", "incident"]),
+    ("crates/analysis/src/layers", &["incident"]),
+    ("src/ui", &["run", "cli"]),
+    ("src/run", &["cli"]),
 ];
 
 #[test]
-fn modules_import_only_what_the_table_allows() {
+fn the_modules_of_a_crate_import_in_one_direction() {
+    let files = files(&["crates", "src"]);
     let mut violations = Vec::new();
-    let files = sources();
-    assert!(
-        files.len() > 20,
-        "only {} files found: the walk is broken",
-        files.len()
-    );
-    for (file, text) in &files {
-        violations.extend(check(file, text));
-    }
-    assert!(
-        violations.is_empty(),
-        "imports that docs/architecture.md does not allow:\n{}",
-        violations.join("\n")
-    );
-}
-
-#[test]
-fn the_diagnosis_imports_in_one_direction() {
-    let order = ["explanation", "evidence", "layers", "incident"];
-    let mut checked = 0;
-    for (file, text) in sources().iter().filter(|(file, _)| !is_test(file)) {
-        let Some(position) = order
+    for (module, forbidden) in FORBIDDEN {
+        let mut members = files
             .iter()
-            .position(|name| file.starts_with(format!("analyze/{name}")))
-        else {
-            continue;
-        };
-        checked += 1;
-        for path in paths_of(&code_of(text), false) {
-            let is_upward = order[position + 1..]
-                .iter()
-                .any(|later| is_below(&path, &format!("analyze::{later}")));
-            assert!(!is_upward, "{} uses {path}", file.display());
+            .filter(|(file, _)| file.with_extension("").starts_with(module) && !is_test(file))
+            .peekable();
+        assert!(members.peek().is_some(), "there is no module {module}");
+        for (file, text) in members {
+            for path in imports_from(forbidden, text) {
+                violations.push(format!("{} uses {path}", file.display()));
+            }
         }
     }
-    assert!(checked > order.len());
+    assert_eq!(violations, [""; 0]);
 }
 
-/// With the first test, this rejects every cycle.
+fn imports_from(modules: &[&str], text: &str) -> Vec<String> {
+    let mut paths = paths_of(&code_of(text));
+    paths.retain(|path| {
+        modules
+            .iter()
+            .any(|module| path.split("::").next() == Some(module))
+    });
+    paths
+}
+
 #[test]
-fn the_table_is_a_stack_of_layers() {
-    assert_eq!(upward_edges(&ALLOWED), Vec::<String>::new());
+fn imports_are_found_in_code_and_nowhere_else() {
+    let rows: [(&str, &[&str]); 7] = [
+        ("use crate::run::Run;", &["run::Run"]),
+        ("use crate::runner::Run;", &[]),
+        (
+            "use crate::{ui::Style, run::{Run, stop as end}};",
+            &["run::Run", "run::stop"],
+        ),
+        ("fn f() { crate::run::start(); }", &["run::start"]),
+        (
+            "// crate::run\n/* use crate::run; */ fn f() -> &'static str { \"crate::run::x\" }",
+            &[],
+        ),
+        ("const C: char = '\"'; use crate::run::X;", &["run::X"]),
+        ("fn f<'a>(x: &'a str) { let _ = r#\"crate::run\"#; }", &[]),
+    ];
+    for (text, expected) in rows {
+        assert_eq!(imports_from(&["run"], text), expected, "{text}");
+    }
+}
+
+/// The compiler finds dead code only among the items that are not `pub`. It also reports a `pub` type
+/// that no other crate can reach.
+#[test]
+fn a_public_function_constant_or_module_is_named_outside_its_crate() {
+    let files = files(&[
+        "crates",
+        "src",
+        "tests",
+        "tools",
+        "benches",
+        "fuzz/fuzz_targets",
+    ]);
+    assert_eq!(needlessly_public(&files), [""; 0]);
+}
+
+#[test]
+fn a_use_in_its_own_crate_does_not_justify_a_public_item() {
+    let library = "pub const fn used() {}\npub async fn inner() {}\npub const UNUSED: u8 = 0;\n\
+                   pub(crate) fn private() {}\n// pub fn removed() {}";
+    let files = [
+        ("crates/a/src/lib.rs", library),
+        ("crates/a/src/more.rs", "fn f() { crate::inner(); }"),
+        ("src/main.rs", "fn main() { a::used(); }"),
+    ]
+    .map(|(file, text)| (PathBuf::from(file), text.to_owned()));
     assert_eq!(
-        upward_edges(&[("a", &["c::X"]), ("b", &["a"]), ("c", &["b"])]),
-        ["a uses c::X"]
+        needlessly_public(&files),
+        ["crates/a/src/lib.rs: inner", "crates/a/src/lib.rs: UNUSED"]
     );
 }
 
-fn upward_edges(table: &[(&str, &[&str])]) -> Vec<String> {
-    let mut edges = Vec::new();
-    for (at, (module, allowed)) in table.iter().enumerate() {
-        let is_lower = |path: &str| table[..at].iter().any(|(lower, _)| is_below(path, lower));
-        edges.extend(
-            allowed
-                .iter()
-                .filter(|path| !is_lower(path))
-                .map(|path| format!("{module} uses {path}")),
-        );
+fn needlessly_public(files: &[(PathBuf, String)]) -> Vec<String> {
+    // Literals count, because serde's attributes name functions in them.
+    let mut users: BTreeMap<&str, BTreeSet<Option<&Path>>> = BTreeMap::new();
+    for (file, text) in files {
+        for word in words(text) {
+            users.entry(word).or_default().insert(crate_of(file));
+        }
     }
-    edges
+    let mut found = Vec::new();
+    for (file, text) in files.iter().filter(|(file, _)| crate_of(file).is_some()) {
+        for name in text.lines().filter_map(public_name) {
+            if users[name].len() == 1 {
+                found.push(format!("{}: {name}", file.display()));
+            }
+        }
+    }
+    found
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .filter(|word| !word.is_empty())
+}
+
+/// The folder of the library that holds the file. `None` for a test, a benchmark or a tool.
+fn crate_of(file: &Path) -> Option<&Path> {
+    file.ancestors()
+        .filter(|folder| folder.ends_with("src"))
+        .last()
+}
+
+/// The public function, constant or module that the line declares.
+fn public_name(line: &str) -> Option<&str> {
+    const KEYWORDS: [&str; 5] = ["async", "const", "fn", "mod", "static"];
+    let mut words = words(line.trim_start().strip_prefix("pub ")?);
+    if !KEYWORDS.contains(&words.next()?) {
+        return None;
+    }
+    words.find(|word| !KEYWORDS.contains(word))
 }
 
 fn is_test(file: &Path) -> bool {
-    file.with_extension("").iter().any(|part| part == "tests")
+    let path = file.with_extension("");
+    path.iter().any(|part| part == "tests") || path.to_string_lossy().ends_with("_tests")
 }
 
 #[test]
 fn only_the_clock_reads_time() {
-    let readers: Vec<_> = sources()
-        .into_iter()
-        .filter(|(file, _)| file != Path::new("clock.rs"))
-        .filter(|(_, text)| {
-            let code = code_of(text);
-            code.contains("Instant::now") || code.contains("SystemTime::now")
-        })
-        .map(|(file, _)| file.display().to_string())
-        .collect();
-    assert!(
-        readers.is_empty(),
-        "only clock.rs may read time, not {readers:?}"
-    );
+    let mut readers = Vec::new();
+    for (file, text) in files(&["crates", "src"]) {
+        let code = code_of(&text);
+        if code.contains("Instant::now") || code.contains("SystemTime::now") {
+            readers.push(file);
+        }
+    }
+    assert_eq!(readers, [Path::new("crates/common/src/clock.rs")]);
 }
 
 /// `chaos clean` finds only those of that module. A file without a name ends with its process.
 #[test]
 fn only_one_module_creates_temporary_files_with_a_name() {
-    let exempt = ["cluster/temporary.rs", "cluster/fake.rs"].map(Path::new);
-    let creators: Vec<_> = sources()
+    let exempt = [
+        "crates/cluster/src/temporary.rs",
+        "crates/cluster/src/fake.rs",
+    ]
+    .map(Path::new);
+    let creators: Vec<_> = files(&["crates", "src"])
         .into_iter()
-        .filter(|(file, _)| {
-            !is_test(file)
-                && !file.to_string_lossy().ends_with("_tests.rs")
-                && !exempt.contains(&file.as_path())
-        })
+        .filter(|(file, _)| !is_test(file) && !exempt.contains(&file.as_path()))
         .filter(|(_, text)| {
             let product = text
                 .split_once("\nmod tests {")
@@ -380,13 +236,13 @@ fn only_one_module_creates_temporary_files_with_a_name() {
         .collect();
     assert!(
         creators.is_empty(),
-        "use cluster::temporary in {creators:?}"
+        "use chaos_cluster::temporary in {creators:?}"
     );
 }
 
 #[test]
 fn every_cause_has_its_own_colour() {
-    let (_, variants) = include_str!("../../src/judge/cause.rs")
+    let (_, variants) = include_str!("../../crates/causes/src/cause.rs")
         .split_once("enum Cause {")
         .unwrap();
     let variants = code_of(variants.split_once('}').unwrap().0)
@@ -399,7 +255,7 @@ fn every_cause_has_its_own_colour() {
         .filter(|name| !["", "none", "unknown"].contains(name))
         .map(str::to_owned)
         .collect();
-    let styles = include_str!("../../src/report/html/assets/overview.css").lines();
+    let styles = include_str!("../../crates/report/src/html/assets/overview.css").lines();
     let rules: Vec<(&str, &str)> = styles
         .filter_map(|line| line.strip_prefix(".cause-")?.split_once(" { background: "))
         .collect();
@@ -421,102 +277,10 @@ fn every_cause_has_its_own_colour() {
     );
 }
 
-/// Tests the checker itself. Each row has a file, its text, and the violations that must be
-/// reported.
-#[test]
-fn the_checker_sees_bad_edges() {
-    let rows: [(&str, &str, &[&str]); 15] = [
-        (
-            "kafka/net/driver.rs",
-            "use crate::plan::Scenario;",
-            &["plan::Scenario"],
-        ),
-        (
-            "kafka/core/sender.rs",
-            "use crate::kafka::net::Driver;",
-            &["kafka::net::Driver"],
-        ),
-        (
-            "kafka/core/sender.rs",
-            "use crate::kafka::wire::Frame; use crate::clock::Moment;",
-            &[],
-        ),
-        (
-            "plan/check.rs",
-            "use crate::{ids::BrokerId, cluster::{Node, docker}};",
-            &["cluster::Node", "cluster::docker"],
-        ),
-        (
-            "ui/screen.rs",
-            "fn f() { crate::record::event::Phase::Drain; }",
-            &["record::event::Phase::Drain"],
-        ),
-        (
-            "ui/screen.rs",
-            "// crate::record::event\n/* use crate::run; */ fn f() -> &'static str { \
-             \"crate::run::x\" }",
-            &[],
-        ),
-        (
-            "ui/screen.rs",
-            "const C: char = '\"'; use crate::run::X;",
-            &["run::X"],
-        ),
-        (
-            "ui/screen.rs",
-            "fn f<'a>(x: &'a str) { let _ = r#\"crate::run\"#; }",
-            &[],
-        ),
-        (
-            "fault/kill.rs",
-            "use crate::kafka::wire::error::ErrorCode;",
-            &["kafka::wire::error::ErrorCode"],
-        ),
-        (
-            "fault/kill.rs",
-            "use crate::kafka::admin::Admin; use crate::model::Target;",
-            &[],
-        ),
-        ("fault/kill.rs", "use crate::plan::read;", &["plan::read"]),
-        (
-            "fault/kill.rs",
-            "use super::super::record::event;",
-            &["super::super"],
-        ),
-        (
-            "plan/grammar/steps.rs",
-            "use super::super::units::Rate;",
-            &[],
-        ),
-        (
-            "load/mod.rs",
-            "use super::engine::Engine;",
-            &["engine::Engine"],
-        ),
-        ("main.rs", "use kafka_chaos::run::Run;", &["run::Run"]),
-    ];
-    for (file, text, expected) in rows {
-        let found = check(Path::new(file), text);
-        assert_eq!(found.len(), expected.len(), "{file}: {text}: {found:?}");
-        for path in expected {
-            assert!(
-                found.iter().any(|violation| violation.contains(path)),
-                "{file}: {path} not named in {found:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn an_unknown_module_is_a_violation() {
-    let found = check(Path::new("sideways/mod.rs"), "use crate::ids::BrokerId;");
-    assert_eq!(found.len(), 1, "{found:?}");
-}
-
-/// Every Rust file in `src/`, with its relative path.
-fn sources() -> Vec<(PathBuf, String)> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut folders = vec![root.clone()];
+/// Every Rust file in these folders of the repository, with its relative path.
+fn files(folders: &[&str]) -> Vec<(PathBuf, String)> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut folders = Vec::from_iter(folders.iter().map(|folder| root.join(folder)));
     let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).unwrap() {
@@ -525,7 +289,7 @@ fn sources() -> Vec<(PathBuf, String)> {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 files.push((
-                    path.strip_prefix(&root).unwrap().to_owned(),
+                    path.strip_prefix(root).unwrap().to_owned(),
                     fs::read_to_string(&path).unwrap(),
                 ));
             }
@@ -533,65 +297,4 @@ fn sources() -> Vec<(PathBuf, String)> {
     }
     files.sort();
     files
-}
-
-/// Describes the violations in one file.
-fn check(file: &Path, text: &str) -> Vec<String> {
-    let parts: Vec<String> = file
-        .with_extension("")
-        .iter()
-        .map(|part| part.to_string_lossy().into_owned())
-        .collect();
-    let module = parts[0].as_str();
-    let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == module) else {
-        return vec![format!(
-            "{}: module `{module}` is not in the table",
-            file.display()
-        )];
-    };
-    let code = code_of(text);
-    let mut violations = Vec::new();
-    let depth = parts.iter().filter(|part| *part != "mod").count();
-    let supers = longest_super_chain(&code);
-    if supers > 1 && supers >= depth {
-        violations.push(format!(
-            "{}: super::super:: leaves the module: write crate::...",
-            file.display()
-        ));
-    }
-    let at_top = depth == 1;
-    for path in paths_of(&code, at_top) {
-        let (first, rest) = path.split_once("::").unwrap_or((&path, ""));
-        if first == module && module == "kafka" {
-            let inside = parts.get(1).map_or("mod", String::as_str);
-            let inside_allowed = ALLOWED_IN_KAFKA
-                .iter()
-                .find(|(name, _)| *name == inside)
-                .map(|(_, allowed)| *allowed);
-            let target = rest.split("::").next().unwrap_or("");
-            if target != inside && !inside_allowed.is_some_and(|allowed| allowed.contains(&target))
-            {
-                violations.push(format!("{}: {inside} uses {path}", file.display()));
-            }
-        } else if first != module
-            && !COMMON.contains(&first)
-            && !allowed.iter().any(|entry| is_below(&path, entry))
-        {
-            violations.push(format!("{}: {module} uses {path}", file.display()));
-        }
-    }
-    violations
-}
-
-/// Length of the longest `super::super::...` in the code.
-fn longest_super_chain(code: &str) -> usize {
-    (1..)
-        .take_while(|length| code.contains(&"super::".repeat(*length)))
-        .last()
-        .unwrap_or(0)
-}
-
-fn is_below(path: &str, entry: &str) -> bool {
-    path.strip_prefix(entry)
-        .is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }

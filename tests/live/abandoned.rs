@@ -6,9 +6,9 @@ use std::collections::HashMap;
 use bollard::Docker;
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::{CreateContainerOptionsBuilder, InspectContainerOptions};
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::janitor::{self, Fate};
-use kafka_chaos::cluster::{image, inventory};
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::janitor::{self, Fate};
+use chaos_cluster::{image, inventory};
 
 use crate::cluster::assert_nothing_left;
 use crate::plans::{one_node, steps};

@@ -35,7 +35,7 @@ fn image() -> String {
             .status
             .success()
     };
-    kafka_chaos::cluster::image::candidates(KAFKA)
+    chaos_cluster::image::candidates(KAFKA)
         .into_iter()
         .find(is_here)
         .unwrap()

@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Output};
 
-use kafka_chaos::load::payload;
+use chaos_load::payload;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -285,7 +285,7 @@ fn bytes_of(text: &str) -> Vec<u8> {
 }
 
 fn pair_of(row: &BTreeMap<String, String>) -> Pair {
-    let hash = kafka_chaos::load::seed::group_hash(&row["group"]);
+    let hash = chaos_load::seed::group_hash(&row["group"]);
     (
         hash,
         row["producer"].parse().unwrap(),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::process::Output;
 use std::time::Duration;
 
-use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::model::Layout;
+use chaos_cluster::DockerCluster;
+use chaos_model::Layout;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use serde_json::Value;

@@ -7,10 +7,10 @@ mod nodes;
 
 use std::time::Duration;
 
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::{Cluster, DockerCluster, NodeState, inventory};
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::model::Layout;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::{Cluster, DockerCluster, NodeState, inventory};
+use chaos_common::ids::BrokerId;
+use chaos_model::Layout;
 
 pub(crate) const ONE_NODE: Layout = Layout::Combined { nodes: 1 };
 pub(crate) const THREE_NODES: Layout = Layout::Combined { nodes: 3 };

@@ -4,15 +4,15 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::ids::{BrokerId, HostPort, TopicName};
-use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
-use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::wire::headers::Headers;
-use kafka_chaos::model::Layout;
+use chaos_cluster::DockerCluster;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{BrokerId, HostPort, TopicName};
+use chaos_kafka::admin::{Admin, NewTopic, Placement};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
+use chaos_kafka::net::producer::{Producer, Record};
+use chaos_kafka::wire::headers::Headers;
+use chaos_model::Layout;
 
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 

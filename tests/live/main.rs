@@ -29,8 +29,6 @@ mod every_step;
 #[path = "../it/documents/examples.rs"]
 mod examples;
 mod existing;
-#[path = "../support/fake_broker/mod.rs"]
-mod fake_broker;
 mod flows;
 mod full;
 mod groups;

@@ -5,7 +5,7 @@
 
 use std::process::Command;
 
-use kafka_chaos::cluster::DockerCluster;
+use chaos_cluster::DockerCluster;
 
 /// Whether a run is raised above other processes when its load starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

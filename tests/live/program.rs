@@ -7,8 +7,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::ids::HostPort;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::HostPort;
 use serde_json::Value;
 
 pub(crate) use crate::command::{chaos, signal, text};

@@ -7,11 +7,11 @@ use std::io::Write;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::{DockerCluster, Progress, ProgressFn, RunId, UpOptions};
-use kafka_chaos::ids::{LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
-use kafka_chaos::kafka::admin::{Admin, End};
-use kafka_chaos::model::{ClusterConfig, Layout};
+use chaos_cluster::{DockerCluster, Progress, ProgressFn, RunId, UpOptions};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
+use chaos_kafka::admin::{Admin, End};
+use chaos_model::{ClusterConfig, Layout};
 
 use crate::plans::LIGHT_BROKER;
 

@@ -8,14 +8,14 @@ mod seen;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{Cluster, DockerCluster};
-use kafka_chaos::ids::{BrokerId, HostPort, PartitionIndex};
-use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
-use kafka_chaos::kafka::net::traffic::Traffic;
-use kafka_chaos::kafka::raft::image::{Change, Image};
-use kafka_chaos::kafka::raft::{ImageReason, TailRecord};
-use kafka_chaos::model::{ClusterConfig, Layout};
+use chaos_cluster::{Cluster, DockerCluster};
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, HostPort, PartitionIndex};
+use chaos_kafka::admin::{Admin, NewTopic, Placement};
+use chaos_kafka::net::traffic::Traffic;
+use chaos_kafka::raft::image::{Change, Image};
+use chaos_kafka::raft::{ImageReason, TailRecord};
+use chaos_model::{ClusterConfig, Layout};
 
 use self::commits::assert_each_is_reported;
 use self::seen::Seen;

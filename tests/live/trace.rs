@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{Cluster, DockerCluster};
-use kafka_chaos::ids::{BrokerId, HostPort};
-use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
-use kafka_chaos::model::Layout;
+use chaos_cluster::{Cluster, DockerCluster};
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_kafka::admin::{Admin, NewTopic, Placement};
+use chaos_model::Layout;
 use serde_json::Value;
 
 use crate::examples::{self, Rule};
@@ -250,7 +250,7 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     };
     support::eventually(async || trace(&all), is_applied).await;
     let traced = trace(&all);
-    let count = kafka_chaos::digits::grouped(topics as u64);
+    let count = chaos_common::digits::grouped(topics as u64);
     traced.expect(
         "healthy",
         0,

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use kafka_chaos::report::junit::document;
-use kafka_chaos::report::replay::Replay;
+use chaos_report::junit::document;
+use chaos_report::replay::Replay;
 use serde_json::Value;
 
 use crate::program::{chaos, text};

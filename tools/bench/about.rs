@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use kafka_chaos::clock::Clock;
+use chaos_common::clock::Clock;
 use serde::{Deserialize, Serialize};
 
 use crate::source;

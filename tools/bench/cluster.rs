@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{DockerCluster, RunId, UpOptions};
-use kafka_chaos::ids::TopicName;
-use kafka_chaos::kafka::admin::{Admin, NewTopic, PartitionView, Placement};
+use chaos_cluster::{DockerCluster, RunId, UpOptions};
+use chaos_common::clock::Clock;
+use chaos_common::ids::TopicName;
+use chaos_kafka::admin::{Admin, NewTopic, PartitionView, Placement};
 
 pub(crate) const PARTITIONS: u32 = 6;
 pub(crate) const REPLICATION_FACTOR: u16 = 3;
@@ -33,7 +33,7 @@ impl BenchCluster {
              '1536 MiB'\nheap = '768 MiB'\n[[topic]]\nname = 'x'\npartitions = 1\nreplication = \
              1\n[[producers]]\nname = 'x'\ntopics = ['x']\nrate = 'max'\n"
         );
-        let plan = kafka_chaos::plan::read("bench", &text)
+        let plan = chaos_plan::read("bench", &text)
             .map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?
             .plan;
         let clock = Clock::real();

@@ -252,7 +252,7 @@ fn plan_of(size: Size, own_program: &Path) -> anyhow::Result<String> {
 fn every_plan_is_valid() {
     for size in Size::value_variants() {
         let plan = plan_of(*size, Path::new("/a b/bench")).unwrap();
-        let parsed = kafka_chaos::plan::read("commands.toml", &plan);
+        let parsed = chaos_plan::read("commands.toml", &plan);
         assert_eq!(
             parsed.err().map(|problems| problems.render(false)),
             None,

@@ -10,8 +10,8 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use kafka_chaos::clock::Clock;
-use kafka_chaos::record::histogram::LatencyHistogram;
+use chaos_common::clock::Clock;
+use chaos_recording::histogram::LatencyHistogram;
 use rdkafka::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::error::KafkaError;

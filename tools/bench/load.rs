@@ -8,7 +8,7 @@ use clap::Args;
 
 /// The number of records between clock reads, as in `chaos run`. librdkafka is polled at the same
 /// interval.
-pub(crate) const RECORDS_PER_BURST: u64 = kafka_chaos::engine::RECORDS_PER_BURST as u64;
+pub(crate) const RECORDS_PER_BURST: u64 = chaos_engine::RECORDS_PER_BURST as u64;
 
 /// The load, as arguments of a subject's process.
 #[derive(Args, Clone, Debug)]

@@ -12,8 +12,6 @@ mod commands;
 #[cfg(test)]
 #[path = "../documented.rs"]
 mod documented;
-#[path = "../../tests/support/fake_broker/mod.rs"]
-mod fake_broker;
 #[cfg(test)]
 #[path = "../generated.rs"]
 mod generated;

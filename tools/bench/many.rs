@@ -226,7 +226,7 @@ mod tests {
         };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
-            let checked = kafka_chaos::plan::read("many.toml", &text)
+            let checked = chaos_plan::read("many.toml", &text)
                 .unwrap_or_else(|problems| panic!("{}", problems.render(false)));
             assert_eq!(checked.warnings.render(false), "");
         }

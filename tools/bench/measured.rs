@@ -1,6 +1,6 @@
 //! A client process's own measurement, which it prints as one line of JSON.
 
-use kafka_chaos::record::histogram::LatencyHistogram;
+use chaos_recording::histogram::LatencyHistogram;
 use serde::{Deserialize, Serialize};
 
 /// One run of one client.

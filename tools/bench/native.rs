@@ -5,17 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use kafka_chaos::audit::Ledger;
-use kafka_chaos::audit::ledger::RECORDS_MAX;
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::engine::BURSTS_PER_TURN;
-use kafka_chaos::engine::recorder::{ClientRecorder, GroupRecorder, mark};
-use kafka_chaos::ids::{HostPort, ProducerIndex, TopicName};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::RecordTag;
-use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
-use kafka_chaos::kafka::wire::headers::Headers;
-use kafka_chaos::record::channel;
+use chaos_audit::Ledger;
+use chaos_audit::ledger::RECORDS_MAX;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{HostPort, ProducerIndex, TopicName};
+use chaos_engine::BURSTS_PER_TURN;
+use chaos_engine::recorder::{ClientRecorder, GroupRecorder, mark};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::RecordTag;
+use chaos_kafka::net::producer::{Producer, Record, TrySendError};
+use chaos_kafka::wire::headers::Headers;
+use chaos_recording::channel;
 
 use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
 use crate::measured::{Latency, Measurement, own_threads};
@@ -96,13 +96,13 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
 }
 
 /// The recorder's producer group. Only a plan can create one.
-fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::model::ProducerSpec> {
+fn group_of(load: &LoadArgs) -> anyhow::Result<chaos_model::ProducerSpec> {
     let text = format!(
         "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = \
          1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
         topic = load.topic
     );
-    let checked = kafka_chaos::plan::read("bench", &text)
+    let checked = chaos_plan::read("bench", &text)
         .map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?;
     checked
         .plan

@@ -1,7 +1,7 @@
 //! A stand-in for `chaos worker` that replays a recorded worker's events in real time, with its own
 //! range of producer indexes.
 //!
-//! It speaks the private protocol of `src/worker/protocol.rs`. The coordinator rejects its greeting
+//! It speaks the private protocol of `crates/engine/src/worker/protocol.rs`. The coordinator rejects its greeting
 //! when that protocol changes.
 
 use std::fs::{self, File};
@@ -14,7 +14,7 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use kafka_chaos::clock::{Clock, Moment};
+use chaos_common::clock::{Clock, Moment};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -229,7 +229,7 @@ impl Worker {
 fn the_protocol_is_that_of_the_real_worker() {
     let protocol = GREETING[GREETING.find('(').unwrap()..].trim_end();
     assert!(
-        include_str!("../../src/worker/protocol.rs").contains(protocol),
+        include_str!("../../crates/engine/src/worker/protocol.rs").contains(protocol),
         "adapt the stand-in, and run `bench scale --cases replay`"
     );
 }

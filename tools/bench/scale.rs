@@ -173,7 +173,7 @@ fn plan_of(case: Case) -> String {
 #[test]
 fn every_plan_is_valid() {
     for case in Case::value_variants() {
-        let parsed = kafka_chaos::plan::read("scale.toml", &plan_of(*case));
+        let parsed = chaos_plan::read("scale.toml", &plan_of(*case));
         assert_eq!(
             parsed.err().map(|problems| problems.render(false)),
             None,

@@ -281,7 +281,7 @@ pub(crate) async fn results_of(name: &str, mut command: Command) -> anyhow::Resu
 
 #[cfg(test)]
 mod tests {
-    use kafka_chaos::kafka::core::config::ProducerConfig;
+    use chaos_kafka::core::config::ProducerConfig;
 
     use super::*;
 

@@ -1,6 +1,6 @@
-// Writes src/properties/server_config/catalog.txt from the ConfigDefs in Kafka's jars:
+// Writes crates/config/src/properties/server_config/catalog.txt from the ConfigDefs in Kafka's jars:
 //
-//   java tools/catalog/Catalog.java 3.9.2=DIR 4.0.2=DIR 4.3.0=DIR 4.4.0=DIR > src/properties/server_config/catalog.txt
+//   java tools/catalog/Catalog.java 3.9.2=DIR 4.0.2=DIR 4.3.0=DIR 4.4.0=DIR > crates/config/src/properties/server_config/catalog.txt
 //
 // Each DIR is the libs/ directory of that release, oldest first.
 

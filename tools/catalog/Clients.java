@@ -1,6 +1,6 @@
-// Writes src/properties/client_catalog.txt from librdkafka's CONFIGURATION.md and the ConfigDefs of Kafka's clients:
+// Writes crates/config/src/properties/client_catalog.txt from librdkafka's CONFIGURATION.md and the ConfigDefs of Kafka's clients:
 //
-//   java tools/catalog/Clients.java CONFIGURATION.md 4.4.0=DIR 4.3.0=DIR 4.0.2=DIR 3.9.2=DIR > src/properties/client_catalog.txt
+//   java tools/catalog/Clients.java CONFIGURATION.md 4.4.0=DIR 4.3.0=DIR 4.0.2=DIR 3.9.2=DIR > crates/config/src/properties/client_catalog.txt
 //
 // CONFIGURATION.md is in the sources of the crate rdkafka-sys. Each DIR has kafka-clients and slf4j-api of that release. The first
 // release that has a property defines its values.

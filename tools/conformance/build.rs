@@ -11,8 +11,9 @@ use crate::source::{is_changed, output};
 
 /// The paths that affect a measurement: the program's sources, the plans, and the contents of
 /// containers.
-const MEASURED: [&str; 6] = [
+const MEASURED: [&str; 7] = [
     "src",
+    "crates",
     "clients",
     "images",
     "plans",
@@ -58,7 +59,7 @@ fn modified_at(path: &Path) -> std::io::Result<SystemTime> {
 
 /// A source file that was modified after `than`.
 fn newer_source(than: SystemTime) -> Option<PathBuf> {
-    let mut pending: Vec<PathBuf> = ["src", "Cargo.toml", "Cargo.lock"]
+    let mut pending: Vec<PathBuf> = ["src", "crates", "Cargo.toml", "Cargo.lock"]
         .map(PathBuf::from)
         .to_vec();
     while let Some(path) = pending.pop() {

@@ -37,11 +37,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use chaos_common::clock::Clock;
+use chaos_engine::registry;
+use chaos_model::{EngineKind, ProducerSpec};
+use chaos_plan::units::show_duration;
 use clap::Parser;
-use kafka_chaos::clock::Clock;
-use kafka_chaos::engine::registry;
-use kafka_chaos::model::{EngineKind, ProducerSpec};
-use kafka_chaos::plan::units::show_duration;
 
 use crate::measure::{RUN_OVERHEAD, Runner};
 use crate::page::{Note, Report};

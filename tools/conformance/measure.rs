@@ -6,7 +6,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use kafka_chaos::clock::Clock;
+use chaos_common::clock::Clock;
 
 use crate::metrics::{RunFile, run_file};
 use crate::rows::RunKey;

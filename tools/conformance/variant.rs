@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use kafka_chaos::model::{Load, ProducerSpec};
-use kafka_chaos::plan;
-use kafka_chaos::plan::Scenario;
-use kafka_chaos::record::steps::{Subject, TopicChange};
+use chaos_model::{Load, ProducerSpec};
+use chaos_plan::Scenario;
+use chaos_recording::steps::{Subject, TopicChange};
 
-use kafka_chaos::plan::units::{self, Rate};
+use chaos_plan::units::{self, Rate};
 use toml::{Table, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,7 +149,7 @@ pub(crate) fn derive(
     let expectations = expectations(&plan, &groups);
     plan.insert("expect".to_owned(), Value::Array(expectations));
     let text = toml::to_string(&plan)?;
-    let checked = plan::read("the derived plan", &text)?.plan;
+    let checked = chaos_plan::read("the derived plan", &text)?.plan;
     let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_down);
     let has_due_times = checked
         .producers
@@ -241,7 +240,7 @@ fn rejection_reason(
         Value::Array(vec![Value::Table(clone.clone())]),
     );
     alone.remove("expect");
-    match plan::read("the derived plan", &toml::to_string(&alone)?) {
+    match chaos_plan::read("the derived plan", &toml::to_string(&alone)?) {
         Ok(checked) => Ok(checked.plan.producers.first().and_then(rejection)),
         Err(problems) => Ok(Some(problems.lines().join("; "))),
     }
@@ -298,8 +297,8 @@ mod tests {
         assert!(plans.len() >= 7);
         for text in plans {
             let variant = derive(&text, &CLIENTS, &|_| None).unwrap();
-            let original = plan::read("original", &text).unwrap().plan;
-            let derived = plan::read("derived", &variant.text).unwrap().plan;
+            let original = chaos_plan::read("original", &text).unwrap().plan;
+            let derived = chaos_plan::read("derived", &variant.text).unwrap().plan;
             let reason = match original.name.as_str() {
                 "exactly-once" => Some("the native engine has no transactions"),
                 "dns-move" => Some("librdkafka cannot run"),
@@ -395,7 +394,7 @@ is = "== 1"
     #[test]
     fn expectations_are_copied_to_clones_that_report_the_metric() {
         let variant = derive(PLAN, &CLIENTS, &|_| None).unwrap();
-        let plan = plan::read("derived", &variant.text).unwrap().plan;
+        let plan = chaos_plan::read("derived", &variant.text).unwrap().plan;
         let groups = |metric: &str| {
             let matching = plan
                 .expectations

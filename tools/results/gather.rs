@@ -7,13 +7,12 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use kafka_chaos::analyze::Analysis;
-use kafka_chaos::analyze::findings::{Findings, Verdict};
-use kafka_chaos::model::ProducerSpec;
-use kafka_chaos::plan;
-use kafka_chaos::plan::Scenario;
-use kafka_chaos::record::event::{Event, RunStarted};
-use kafka_chaos::record::event_reader::EventReader;
+use chaos_analysis::Analysis;
+use chaos_analysis::findings::{Findings, Verdict};
+use chaos_model::ProducerSpec;
+use chaos_plan::Scenario;
+use chaos_recording::event::{Event, RunStarted};
+use chaos_recording::event_reader::EventReader;
 use kafka_chaos::run::compare::{Manifest, RUNS, Role, RunEntry, states};
 
 #[derive(Debug)]
@@ -141,7 +140,7 @@ pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
         .run()
         .context("its first event is missing")?
         .clone();
-    let plan = plan::read(&started.plan_path, &started.plan_text)?.plan;
+    let plan = chaos_plan::read(&started.plan_path, &started.plan_text)?.plan;
     let name = folder
         .file_name()
         .map_or_else(String::new, |name| name.to_string_lossy().into_owned());
@@ -157,11 +156,11 @@ pub(crate) fn run(folder: &Path) -> anyhow::Result<Run> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_chaos::plan::vary::{self, Change};
+    use chaos_plan::vary::{self, Change};
 
     fn manifest() -> Manifest {
         let path = "plans/rolling-restart.toml";
-        let plan = plan::read_file(Path::new(path)).unwrap().plan;
+        let plan = chaos_plan::read_file(Path::new(path)).unwrap().plan;
         let changes = [Change::Vary("seed=1,2".to_owned())];
         let cells = vary::variants(path, &plan.source.text, &changes).unwrap();
         Manifest::of(&plan, &changes, 3, None, &cells)

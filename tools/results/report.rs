@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use anyhow::Context as _;
+use chaos_report::html::REPORT;
+use chaos_report::replay::Replay;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use kafka_chaos::report::html::REPORT;
-use kafka_chaos::report::replay::Replay;
 
 use crate::table;
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
-use kafka_chaos::analyze::findings::Findings;
-use kafka_chaos::analyze::layers::results::SegmentFinding;
-use kafka_chaos::record::layer_events::Layer;
+use chaos_analysis::findings::Findings;
+use chaos_analysis::layers::results::SegmentFinding;
+use chaos_recording::layer_events::Layer;
 use serde::{Deserialize, Serialize};
 
 use crate::gather::{self, Run};

@@ -15,23 +15,23 @@ use super::existing::ExistingArgs;
 use super::kubernetes::WorkerArgs;
 use super::relative_paths::path_from;
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::bench::{Bench, BenchRun, Goal, Purpose, Results, Variation};
-use crate::analyze::load_test::window::Measurement;
-use crate::clock::Clock;
-use crate::cluster::ClusterError;
-use crate::cluster::existing::Topology;
-use crate::digits::listed;
-use crate::ids::BrokerId;
-use crate::plan::Scenario;
-use crate::plan::bench::record_limit;
-use crate::report::bench as report;
-use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
 use crate::run::{
     BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Series, Site, disk_use,
     results_folder,
 };
 use crate::ui::colour::Tone;
+use chaos_analysis::bench::{Bench, BenchRun, Goal, Purpose, Results, Variation};
+use chaos_analysis::load_test::window::Measurement;
+use chaos_cluster::ClusterError;
+use chaos_cluster::existing::Topology;
+use chaos_common::clock::Clock;
+use chaos_common::digits::listed;
+use chaos_common::ids::BrokerId;
+use chaos_plan::Scenario;
+use chaos_plan::bench::record_limit;
+use chaos_report::bench as report;
+use chaos_report::text::style::Style;
 
 const PLAN: &str = "plan.toml";
 
@@ -153,7 +153,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         .plan
         .producers
         .iter()
-        .any(|group| group.load == crate::model::Load::Max)
+        .any(|group| group.load == chaos_model::Load::Max)
         && !workload.ends_with_its_work();
     let fitting = if is_max {
         BenchRunner::records_that_fit(&first.plan, site).await?

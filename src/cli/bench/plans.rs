@@ -3,14 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::analyze::bench::{Purpose, Tuning, Variation};
-use crate::analyze::load_test::model::LimitKind;
 use crate::cli::apps::planned_brokers;
 use crate::cli::existing::read_plan;
-use crate::plan::bench::{TotalRate, Workload, broker_down, total_rate};
-use crate::plan::command::{SET_MARK, without_marks};
-use crate::plan::{Parsed, PlanError, Scenario, config_files, vary};
 use crate::run::Existing;
+use chaos_analysis::bench::{Purpose, Tuning, Variation};
+use chaos_analysis::load_test::model::LimitKind;
+use chaos_plan::bench::{TotalRate, Workload, broker_down, total_rate};
+use chaos_plan::command::{SET_MARK, without_marks};
+use chaos_plan::{Parsed, PlanError, Scenario, config_files, vary};
 
 /// For new clients on a cluster that is under load already.
 const WARMUP: Duration = Duration::from_secs(2);
@@ -198,9 +198,9 @@ impl Plans<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::bench::describe_changes;
-    use crate::analyze::load_test::window::Measurement;
-    use crate::plan::forecast::Forecast;
+    use chaos_analysis::bench::describe_changes;
+    use chaos_analysis::load_test::window::Measurement;
+    use chaos_plan::forecast::Forecast;
 
     fn plans<'a>(workload: &'a Workload, sets: &[&str]) -> Plans<'a> {
         Plans {
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn the_librdkafka_alias_of_acks_counts_as_acks_and_the_trial_replaces_it() {
-        for (engine, name) in crate::model::EngineKind::ALL {
+        for (engine, name) in chaos_model::EngineKind::ALL {
             for (value, expected) in [("all", "acks=1"), ("1", "")] {
                 let mut workload = Workload::default();
                 workload.engine = engine;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use crate::bounded::{self, Failure, Task};
 use crate::cli::{UsageError, count};
-use crate::model::{EngineKind, units};
-use crate::plan::bench::{TotalRate, Workload};
-use crate::plan::{omb, read_text};
+use chaos_common::bounded::{self, Failure, Task};
+use chaos_model::{EngineKind, units};
+use chaos_plan::bench::{TotalRate, Workload};
+use chaos_plan::{omb, read_text};
 
 const TOTAL_RATE_MAX: f64 = 1e9;
 /// Fewer seconds cannot show whether a queue grows.

@@ -4,8 +4,8 @@
 use clap::error::Error;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
-use crate::ordering::Order;
-use crate::plan::vary::Change;
+use chaos_common::ordering::Order;
+use chaos_plan::vary::Change;
 
 const VARY: &str = "vary";
 const ALONG: &str = "along";

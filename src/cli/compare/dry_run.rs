@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::analyze::compare::pace::{Pace, describe_time};
-use crate::analyze::compare::refresh::{self, Schedule};
-use crate::analyze::compare::{runs_min, runs_needed};
-use crate::digits::counted;
-use crate::plan::vary::Variant;
 use crate::run::compare::{Manifest, Role, RunEntry, State};
+use chaos_analysis::compare::pace::{Pace, describe_time};
+use chaos_analysis::compare::refresh::{self, Schedule};
+use chaos_analysis::compare::{runs_min, runs_needed};
+use chaos_common::digits::counted;
+use chaos_plan::vary::Variant;
 
 /// The number of primary metrics in a typical plan.
 const MAIN_METRICS: f64 = 15.0;
@@ -186,14 +186,14 @@ fn name_of(name: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::findings::Verdict;
-    use crate::plan::{self, vary};
+    use chaos_analysis::findings::Verdict;
+    use chaos_plan::vary;
 
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = \
                         1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
     fn text_with(changes: &[vary::Change], states: &[State], again: bool) -> String {
-        let plan = plan::read("p.toml", PLAN).unwrap().plan;
+        let plan = chaos_plan::read("p.toml", PLAN).unwrap().plan;
         let variants = vary::variants("p.toml", PLAN, changes).unwrap();
         text(
             &Manifest::of(&plan, changes, 2, Some(3), &variants),

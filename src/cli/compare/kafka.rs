@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
 use crate::cli::UsageError;
-use crate::plan::vary::Change;
+use chaos_plan::vary::Change;
 
 const KAFKA: &str = "kafka";
 /// The plan key that the option sets.

@@ -22,18 +22,18 @@ use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::plan_args::with_assignments;
 use super::{Exit, Globals, Output, UsageError, count};
-use crate::analyze::compare::gate::GateSubject;
-use crate::analyze::compare::runs::VariantRuns;
-use crate::clock::Clock;
-use crate::plan::vary::{self, Change, Variant};
-use crate::plan::{self, PlanError, config_files};
 use crate::run::compare::{
     self, CompareError, ComparisonRunner, Manifest, Opened, State, VariantFolders,
 };
 use crate::run::{Existing, Permissions, Series, Site};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::worker::Workers;
+use chaos_analysis::compare::gate::GateSubject;
+use chaos_analysis::compare::runs::VariantRuns;
+use chaos_common::clock::Clock;
+use chaos_engine::worker::Workers;
+use chaos_plan::vary::{self, Change, Variant};
+use chaos_plan::{PlanError, config_files};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -262,7 +262,7 @@ async fn run_plan(
     // A variant may name another `config-file`, and the stored plan must embed all of them.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes))
         .map_err(PlanError::from)?;
-    let base = plan::read(&source.path, &text)
+    let base = chaos_plan::read(&source.path, &text)
         .map_err(PlanError::from)?
         .plan;
     let mut variants = vary::variants(&base.source.path, &base.source.text, &changes)?;
@@ -369,7 +369,7 @@ fn stored_variants(
     folder: &Path,
     arguments: &Arguments,
 ) -> Result<Vec<Variant>, CompareError> {
-    let options = plan::read(&manifest.plan_path, &manifest.plan_text)
+    let options = chaos_plan::read(&manifest.plan_path, &manifest.plan_text)
         .ok()
         .and_then(|read| read.plan.existing)
         .map(|existing| existing.options)
@@ -384,10 +384,10 @@ fn stored_variants(
         .into_iter()
         .chain(first_map.map(Path::new));
     // If a file that is needed is gone, the error says that the plan is masked.
-    let node_maps = Vec::from_iter(node_maps.filter_map(|file| plan::read_text(file).ok()));
+    let node_maps = Vec::from_iter(node_maps.filter_map(|file| chaos_plan::read_text(file).ok()));
     let plan_file = Path::new(&manifest.plan_path);
     let plan_file = if plan_file.is_file() {
-        plan::own_text_of(plan_file).unwrap_or_default()
+        chaos_plan::own_text_of(plan_file).unwrap_or_default()
     } else {
         String::new()
     };

@@ -3,14 +3,14 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use crate::analyze::compare::results::ComparisonFindings;
-use crate::analyze::compare::runs::{RunMetric, VariantRuns};
-use crate::analyze::compare::{Options, compare, refresh};
 use crate::cli::Exit;
-use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page};
-use crate::report::compare::{csv, json, markdown, screen, text};
-use crate::report::replay::Replay;
 use crate::run::compare::{Manifest, RUNS, load_tests, schedules};
+use chaos_analysis::compare::results::ComparisonFindings;
+use chaos_analysis::compare::runs::{RunMetric, VariantRuns};
+use chaos_analysis::compare::{Options, compare, refresh};
+use chaos_report::compare::html::{COMPARE, ComparedPlan, Content, page};
+use chaos_report::compare::{csv, json, markdown, screen, text};
+use chaos_report::replay::Replay;
 
 /// Output options of a comparison.
 #[derive(Clone, Copy, Debug)]

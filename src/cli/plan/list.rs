@@ -11,10 +11,10 @@ use console::{Alignment, measure_text_width, pad_str};
 use serde_json::{Value, json};
 
 use crate::cli::Exit;
-use crate::model::units;
-use crate::plan::{self, Parsed, built_in};
-use crate::report::text::format::wrapped;
 use crate::ui::colour::{Painter, Tone};
+use chaos_model::units;
+use chaos_plan::{Parsed, built_in};
+use chaos_report::text::format::wrapped;
 
 /// Maximum line width, and the default if there is no terminal.
 const WIDTH_MAX: usize = 140;
@@ -61,7 +61,7 @@ pub(super) fn run(
         None => built_in::all()
             .map(|(name, text)| PlanRow {
                 file: name.into(),
-                info: plan::read(name, text).ok().map(PlanInfo::of),
+                info: chaos_plan::read(name, text).ok().map(PlanInfo::of),
             })
             .collect(),
     };
@@ -92,7 +92,7 @@ fn rows(dir: &Path) -> anyhow::Result<Vec<PlanRow>> {
     Ok(files
         .into_iter()
         .map(|file| PlanRow {
-            info: plan::read_file(&file).ok().map(PlanInfo::of),
+            info: chaos_plan::read_file(&file).ok().map(PlanInfo::of),
             file,
         })
         .collect())
@@ -179,7 +179,7 @@ fn value(row: &PlanRow) -> Value {
         "ok": info.is_some(),
         "name": info.map(|info| &info.name),
         "about": info.map(|info| &info.about),
-        "expected_ms": info.map(|info| crate::clock::millis(info.length)),
+        "expected_ms": info.map(|info| chaos_common::clock::millis(info.length)),
     })
 }
 

@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::cli::Exit;
 use crate::cli::exit::UsageError;
-use crate::plan::{self, built_in, template};
+use chaos_plan::{built_in, template};
 
 /// The schema file that editors look for next to a plan.
 const SCHEMA_FILE: &str = "plan.schema.json";
@@ -84,9 +84,9 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
             UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into(),
         );
     }
-    let plan = plan::read_file(Path::new(from))?.plan;
+    let plan = chaos_plan::read_file(Path::new(from))?.plan;
     // The new plan refers to the same files, and must not embed a stale copy of them.
-    Ok((plan.name, plan::own_text_of(Path::new(from))?))
+    Ok((plan.name, chaos_plan::own_text_of(Path::new(from))?))
 }
 
 /// Writes a file that must not exist yet.

@@ -3,14 +3,14 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::ClusterError;
-use crate::cluster::existing::Topology;
-use crate::cluster::kubernetes::{self, KubeTarget, brokers};
-use crate::digits::grouped;
-use crate::plan::Scenario;
-use crate::report::text::style::Style;
-use crate::report::text::table::{Table, push_section};
-use crate::worker::Workers;
+use chaos_cluster::ClusterError;
+use chaos_cluster::existing::Topology;
+use chaos_cluster::kubernetes::{self, KubeTarget, brokers};
+use chaos_common::digits::grouped;
+use chaos_engine::worker::Workers;
+use chaos_plan::Scenario;
+use chaos_report::text::style::Style;
+use chaos_report::text::table::{Table, push_section};
 
 #[derive(Debug, Default)]
 pub(super) struct Preview {

@@ -8,17 +8,17 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::dry_fleet::Preview;
-use crate::cluster::ports_needed;
-use crate::digits::{bytes, grouped};
-use crate::fault::operation::{TimedStep, Work};
-use crate::model::describe::join;
-use crate::model::{EngineKind, Estimate, NetworkMode, units};
-use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
-use crate::plan::{Scenario, show, show_effects, show_groups};
-use crate::report::text::format::wrapped;
-use crate::report::text::style::Style;
-use crate::report::text::table::{Table, WIDTH, push_section};
 use crate::run::{DryRun, Sample, Samples};
+use chaos_cluster::ports_needed;
+use chaos_common::digits::{bytes, grouped};
+use chaos_model::describe::join;
+use chaos_model::{EngineKind, Estimate, NetworkMode, units};
+use chaos_plan::forecast::{Forecast, GroupForecast, RequesterForecast};
+use chaos_plan::{Scenario, show, show_effects, show_groups};
+use chaos_report::text::format::wrapped;
+use chaos_report::text::style::Style;
+use chaos_report::text::table::{Table, WIDTH, push_section};
+use chaos_steps::fault::operation::{TimedStep, Work};
 
 /// A caveat for estimates that come from the plan alone.
 const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: one per topic and \
@@ -385,7 +385,7 @@ fn group_value(group: &GroupForecast) -> Value {
         "records": group.records,
         "connections_max": group.connections_max,
         "metadata_requests": group.metadata_requests,
-        "sends_for_ms": crate::clock::millis(group.sends_for),
+        "sends_for_ms": chaos_common::clock::millis(group.sends_for),
     })
 }
 
@@ -401,7 +401,6 @@ fn requester_value(group: &RequesterForecast) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan;
 
     const PLAN: &str = r#"name = "dry"
 
@@ -442,7 +441,7 @@ is = "== 0"
 "#;
 
     fn plan() -> Scenario {
-        plan::read("plans/dry.toml", PLAN)
+        chaos_plan::read("plans/dry.toml", PLAN)
             .unwrap_or_else(|problems| panic!("{problems}"))
             .plan
     }

@@ -18,15 +18,15 @@ use tokio::net::unix::pipe;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{Exit, Output, command_config};
-use crate::clock::{Clock, millis};
-use crate::ids::{HostPort, PartitionIndex, TopicName};
-use crate::kafka::zookeeper::Ensemble;
-use crate::model::units;
-use crate::probe::trace::{
+use crate::ui::colour::{Painter, Tone};
+use chaos_common::clock::{Clock, millis};
+use chaos_common::ids::{HostPort, PartitionIndex, TopicName};
+use chaos_kafka::zookeeper::Ensemble;
+use chaos_model::units;
+use chaos_probe::trace::{
     Change, ClusterSnapshot, Diagnosis, Outcome, Scope, Subject, TraceRound, Tracer,
 };
-use crate::probe::trace::{changes, diagnose};
-use crate::ui::colour::{Painter, Tone};
+use chaos_probe::trace::{changes, diagnose};
 
 /// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not
 /// respond.

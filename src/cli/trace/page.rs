@@ -4,17 +4,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::layers::text::leader;
-use crate::digits::{grouped, joined, span_ms};
-use crate::ids::{BrokerId, TopicId};
-use crate::probe::trace::{
+use crate::ui::colour::{Painter, Tone};
+use chaos_analysis::layers::text::leader;
+use chaos_common::digits::{grouped, joined, span_ms};
+use chaos_common::ids::{BrokerId, TopicId};
+use chaos_probe::trace::{
     AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow,
     Responder, Role, VersionRow, ZooKeeperRow,
 };
-use crate::report::text::format::wrapped_after;
-use crate::report::text::style::Style;
-use crate::report::text::table::{Table, WIDTH};
-use crate::ui::colour::{Painter, Tone};
+use chaos_report::text::format::wrapped_after;
+use chaos_report::text::style::Style;
+use chaos_report::text::table::{Table, WIDTH};
 
 /// Maximum partitions shown without `--topic`.
 const PARTITIONS_MAX: usize = 30;
@@ -456,10 +456,10 @@ fn count_or_unknown(value: Option<impl TryInto<u64>>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::LeaderEpoch;
-    use crate::kafka::zookeeper::Metadata;
-    use crate::probe::trace::tests::{fixture, zookeeper};
-    use crate::probe::trace::{FailureKind, TraceRound, diagnose};
+    use chaos_common::ids::LeaderEpoch;
+    use chaos_kafka::zookeeper::Metadata;
+    use chaos_probe::trace::fixtures;
+    use chaos_probe::trace::{FailureKind, TraceRound, diagnose};
 
     fn page(observation: &TraceRound) -> String {
         render(&report(observation), false)
@@ -471,7 +471,7 @@ mod tests {
 
     #[test]
     fn zookeeper_mode_shows_registrations_instead_of_the_quorum() {
-        let observation = zookeeper::observed(
+        let observation = fixtures::observed_with_zookeeper(
             Ok(Metadata::sample()
                 .delete("/brokers/ids/3")
                 .state(30, 2, (1, 5), &[1, 2])),
@@ -504,27 +504,30 @@ mod tests {
 
     #[test]
     fn a_broker_that_is_cut_off_reads_like_this() {
-        let mut observation = fixture::healthy();
-        fixture::last_fetch(&mut observation, 3, 12_000);
-        fixture::fence(&mut observation, &[1, 2], 3);
-        fixture::edit(&mut observation, &[1, 2], 2, |p| {
+        let mut observation = fixtures::healthy();
+        fixtures::last_fetch(&mut observation, 3, 12_000);
+        fixtures::fence(&mut observation, &[1, 2], 3);
+        fixtures::edit(&mut observation, &[1, 2], 2, |p| {
             p.leader = Some(BrokerId(1));
             p.leader_epoch = Some(LeaderEpoch(5));
-            p.isr = fixture::ids(&[1, 2]);
-            p.offline = fixture::ids(&[3]);
+            p.isr = fixtures::ids(&[1, 2]);
+            p.offline = fixtures::ids(&[3]);
         });
-        fixture::reject(&mut observation, 1, 2, 75);
-        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
+        fixtures::reject(&mut observation, 1, 2, 75);
+        fixtures::extra_bootstrap(
+            &mut observation,
+            Err(fixtures::failure(FailureKind::Closed)),
+        );
         observation.controllers = vec![(
-            fixture::address(9),
-            Err(fixture::failure(FailureKind::Silent)),
+            fixtures::address(9),
+            Err(fixtures::failure(FailureKind::Silent)),
         )];
         insta::assert_snapshot!(page(&observation));
     }
 
     #[test]
     fn a_topic_that_is_well_reads_like_this() {
-        let mut observation = fixture::healthy();
+        let mut observation = fixtures::healthy();
         observation.scope.topic = Some("orders".into());
         insta::assert_snapshot!(page(&observation));
     }
@@ -532,7 +535,7 @@ mod tests {
     #[test]
     fn long_addresses_are_shown_whole_in_every_table() {
         let long = |name: &str| {
-            crate::ids::HostPort::new(
+            chaos_common::ids::HostPort::new(
                 &format!("{name}.{}example.com", "kafka-brokers.".repeat(8)),
                 9092,
             )
@@ -540,7 +543,7 @@ mod tests {
         let mut observation = with_every_row_kind();
         observation.responses[3].address = long("lb");
         observation.controllers[0].0 = long("controller");
-        fixture::view_of(&mut observation, 1).brokers[2].listener = long("b3");
+        fixtures::view_of(&mut observation, 1).brokers[2].listener = long("b3");
         observation.responses[2].address = long("b3");
         let text = page(&observation);
         let (_, tables) = text.split_once("\nNodes\n").unwrap();
@@ -554,9 +557,11 @@ mod tests {
 
     #[test]
     fn a_topic_id_lists_every_broker_that_reports_it() {
-        let mut observation = fixture::healthy();
+        let mut observation = fixtures::healthy();
         observation.scope.topic = Some("orders".into());
-        fixture::edit(&mut observation, &[3], 0, |p| p.isr = fixture::ids(&[1, 2]));
+        fixtures::edit(&mut observation, &[3], 0, |p| {
+            p.isr = fixtures::ids(&[1, 2]);
+        });
         let text = page(&observation);
         assert!(
             text.contains(
@@ -606,29 +611,32 @@ mod tests {
     }
 
     fn with_every_row_kind() -> TraceRound {
-        let mut observation = fixture::healthy();
-        fixture::logged(&mut observation, |_| {});
-        fixture::reject(&mut observation, 1, 0, 6);
-        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
+        let mut observation = fixtures::healthy();
+        fixtures::logged(&mut observation, |_| {});
+        fixtures::reject(&mut observation, 1, 0, 6);
+        fixtures::extra_bootstrap(
+            &mut observation,
+            Err(fixtures::failure(FailureKind::Closed)),
+        );
         observation.controllers = vec![(
-            fixture::address(9),
-            Err(fixture::failure(FailureKind::Silent)),
+            fixtures::address(9),
+            Err(fixtures::failure(FailureKind::Silent)),
         )];
         observation
     }
 
     #[test]
     fn a_page_stays_short_and_only_marked_lines_are_coloured() {
-        let mut observation = fixture::healthy();
+        let mut observation = fixtures::healthy();
         let many = (0..500).map(|index| {
-            let mut view = fixture::partition(0);
-            view.partition = crate::ids::PartitionIndex(index);
-            view.isr = fixture::ids(&[1]);
+            let mut view = fixtures::partition(0);
+            view.partition = chaos_common::ids::PartitionIndex(index);
+            view.isr = fixtures::ids(&[1]);
             view
         });
-        let shown = std::sync::Arc::new(fixture::topic("many", many.collect()));
+        let shown = std::sync::Arc::new(fixtures::topic("many", many.collect()));
         for id in [1, 2, 3] {
-            fixture::view_of(&mut observation, id)
+            fixtures::view_of(&mut observation, id)
                 .topics
                 .push(std::sync::Arc::clone(&shown));
         }

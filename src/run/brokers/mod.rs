@@ -14,15 +14,15 @@ use futures_util::future::join_all;
 use tokio::time::{sleep_until, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::clock::{Clock, Moment};
-use crate::cluster::{Cluster, Node, NodeState, NodeUsage};
-use crate::ids::BrokerId;
-use crate::probe::BrokerProbe;
-use crate::record::broker_second::{BrokerSecond, Usage};
-use crate::record::channel::EventSink;
-use crate::record::event::Event;
-use crate::record::second::{second_end, second_of};
-use crate::record::steps::RunEvent;
+use chaos_cluster::{Cluster, Node, NodeState, NodeUsage};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::BrokerId;
+use chaos_probe::BrokerProbe;
+use chaos_recording::broker_second::{BrokerSecond, Usage};
+use chaos_recording::channel::EventSink;
+use chaos_recording::event::Event;
+use chaos_recording::second::{second_end, second_of};
+use chaos_recording::steps::RunEvent;
 
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// A poll that would start this late is skipped, because it would describe the next second.

@@ -1,9 +1,9 @@
 use super::*;
-use crate::cluster::fixtures::node;
-use crate::fault::fake::FakeCluster;
-use crate::kafka::admin::{Security, Traffic};
-use crate::probe::WatchedTopic;
-use crate::record::channel::{self, EventSource};
+use chaos_cluster::fixtures::node;
+use chaos_kafka::admin::{Security, Traffic};
+use chaos_probe::WatchedTopic;
+use chaos_recording::channel::{self, EventSource};
+use chaos_steps::fault::fake::FakeCluster;
 
 fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
     BrokerProbe::new(

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::cluster::ClusterError;
-use crate::plan::vary::VaryError;
-use crate::record::error::RecordError;
-use crate::report::replay::ReplayError;
 use crate::run::RunError;
+use chaos_cluster::ClusterError;
+use chaos_plan::vary::VaryError;
+use chaos_recording::error::RecordError;
+use chaos_report::replay::ReplayError;
 
 /// Why a comparison could not be run or reported. A run's verdict is never an error.
 #[derive(Debug, thiserror::Error)]

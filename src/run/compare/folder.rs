@@ -8,8 +8,8 @@ use super::CompareError;
 use super::lock::Lock;
 use super::manifest::{MANIFEST, Manifest, RUNS};
 use super::state::{State, states};
-use crate::record::folder::RunFolder;
 use crate::run::conductor::LOGS;
+use chaos_recording::folder::RunFolder;
 
 /// A comparison's directory, locked until this value is dropped.
 #[derive(Debug)]

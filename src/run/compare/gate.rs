@@ -6,13 +6,13 @@ use super::CompareError;
 use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
-use crate::analyze::compare::gate::{GateKey, GateSubject};
-use crate::analyze::metrics::Unknown;
-use crate::analyze::problems::Kind;
-use crate::analyze::verdict::{DAMAGE_EXCEEDED, NOT_AUDITED, classes};
-use crate::digits::joined;
-use crate::model::Window;
-use crate::report::replay::Replay;
+use chaos_analysis::compare::gate::{GateKey, GateSubject};
+use chaos_analysis::metrics::Unknown;
+use chaos_analysis::problems::Kind;
+use chaos_analysis::verdict::{DAMAGE_EXCEEDED, NOT_AUDITED, classes};
+use chaos_common::digits::joined;
+use chaos_model::Window;
+use chaos_report::replay::Replay;
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
 pub(crate) fn subjects(

@@ -11,11 +11,11 @@ use std::str::FromStr;
 use super::CompareError;
 use super::load::{complete, renumber_by_start, run_metrics};
 use super::manifest::Manifest;
-use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::masking::MASK;
-use crate::model::secret;
-use crate::ordering::CollectTree;
-use crate::plan::vary;
+use chaos_analysis::compare::runs::{RunMetrics, VariantRuns};
+use chaos_common::masking::MASK;
+use chaos_common::ordering::CollectTree;
+use chaos_model::secret;
+use chaos_plan::vary;
 
 const DIFFERING_KEYS_MAX: usize = 4;
 
@@ -234,7 +234,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::report::replay::sample_run;
+    use chaos_report::replay::sample_run;
 
     #[test]
     fn equivalent_runs_are_grouped_unless_there_are_only_two() {

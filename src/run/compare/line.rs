@@ -1,10 +1,10 @@
 //! A one-line summary of a comparison's run: its verdict and key metrics.
 
-use crate::analyze::count::Count;
-use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::problems::Kind;
-use crate::digits::grouped;
 use crate::ui::colour::Tone;
+use chaos_analysis::count::Count;
+use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::problems::Kind;
+use chaos_common::digits::grouped;
 
 pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
     let tone = match findings.verdict {
@@ -60,8 +60,8 @@ pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::Analysis;
-    use crate::record::sample::{Pair, Sample};
+    use chaos_analysis::Analysis;
+    use chaos_recording::sample::{Pair, Sample};
 
     #[test]
     fn the_line_has_the_verdict_the_longest_outage_and_the_record_counts() {

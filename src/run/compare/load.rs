@@ -9,15 +9,15 @@ use super::manifest::{Manifest, RUNS, VariantEntry};
 use super::order::Role;
 use super::state::states;
 use super::{CompareError, metrics, seconds};
-use crate::analyze::compare::harm::RunHarm;
-use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::analyze::findings::{CheckFinding, Verdict};
-use crate::analyze::incident::model::Incident;
-use crate::analyze::verdict;
-use crate::ordering::{CollectTree, Order};
-use crate::record::event::RunStarted;
-use crate::record::unapplied::TopicSetting;
-use crate::report::replay::{Replay, ReplayError};
+use chaos_analysis::compare::harm::RunHarm;
+use chaos_analysis::compare::runs::{RunMetrics, VariantRuns};
+use chaos_analysis::findings::{CheckFinding, Verdict};
+use chaos_analysis::incident::model::Incident;
+use chaos_analysis::verdict;
+use chaos_common::ordering::{CollectTree, Order};
+use chaos_recording::event::RunStarted;
+use chaos_recording::unapplied::TopicSetting;
+use chaos_report::replay::{Replay, ReplayError};
 
 /// The finished runs of a comparison.
 #[derive(Debug)]
@@ -211,10 +211,10 @@ pub(super) fn complete(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::Analysis;
-    use crate::record::event::StepOutcome;
-    use crate::record::sample::Sample;
-    use crate::report::replay::sample_run;
+    use chaos_analysis::Analysis;
+    use chaos_recording::event::StepOutcome;
+    use chaos_recording::sample::Sample;
+    use chaos_report::replay::sample_run;
 
     #[test]
     fn runs_are_numbered_by_start_time() {
@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn only_an_ignored_value_that_distinguishes_a_variant_excludes_its_runs() {
-        use crate::record::unapplied::{Found, Unapplied};
+        use chaos_recording::unapplied::{Found, Unapplied};
         let ignored = |factor| {
             (
                 TopicSetting::Replication(factor),
@@ -285,7 +285,7 @@ mod tests {
             }
             exclude_unapplied(&mut variants);
             let mut warnings =
-                crate::analyze::compare::compare(&variants, Default::default()).warnings;
+                chaos_analysis::compare::compare(&variants, Default::default()).warnings;
             warnings.retain(|warning| warning.contains("excluded"));
             let exclusion = |name| {
                 format!(

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
-use crate::analyze::load_test::model::Curves;
-use crate::ordering::Order;
-use crate::record::files::RUN;
+use chaos_analysis::compare::runs::{RunMetrics, VariantRuns};
+use chaos_analysis::load_test::model::Curves;
+use chaos_common::ordering::Order;
+use chaos_recording::files::RUN;
 
 #[derive(Deserialize)]
 struct RunFile {

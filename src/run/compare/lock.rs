@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FlockOperation, flock};
 
 use super::CompareError;
-use crate::cluster::owner::{Liveness, Owner, Place};
+use chaos_cluster::owner::{Liveness, Owner, Place};
 
 const LOCK_FILE: &str = "in-use";
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
-use crate::analyze::metrics::{MetricValue, Unknown};
-use crate::model::{Groups, Window};
-use crate::ordering::{CollectTree, Order};
+use chaos_analysis::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
+use chaos_analysis::metrics::{MetricValue, Unknown};
+use chaos_common::ordering::{CollectTree, Order};
+use chaos_model::{Groups, Window};
 
 const CURVE: [(&str, f64); 6] = [
     ("latency.p50", 50.0),
@@ -116,10 +116,10 @@ pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::Analysis;
-    use crate::analyze::compare::runs::RunMetrics;
-    use crate::model::{MetricId, Unit};
-    use crate::record::sample::{Pair, Sample};
+    use chaos_analysis::Analysis;
+    use chaos_analysis::compare::runs::RunMetrics;
+    use chaos_model::{MetricId, Unit};
+    use chaos_recording::sample::{Pair, Sample};
 
     fn metrics(groups: &[&str]) -> Vec<MetricValue> {
         let groups: Vec<(&str, u32)> = groups.iter().map(|name| (*name, 1)).collect();

@@ -15,13 +15,13 @@ use super::line::run_line;
 use super::manifest::{Manifest, RUNS, RunEntry};
 use super::order::Role;
 use super::state::{State, set_aside, state_of, states};
-use crate::analyze::compare::pace::{self, Pace};
-use crate::cluster::runtime;
-use crate::plan::vary::Variant;
 use crate::run::{
     DryRun, Ended, Permissions, RunError, RunOptions, Series, Site, capabilities, existing,
 };
 use crate::ui::colour::Tone;
+use chaos_analysis::compare::pace::{self, Pace};
+use chaos_cluster::runtime;
+use chaos_plan::vary::Variant;
 
 const ATTEMPTS: u32 = 2;
 

@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::analyze::compare::refresh::Schedule;
-use crate::ordering::CollectTree;
-use crate::plan;
-use crate::record::event::Event;
-use crate::record::event_reader::EventReader;
+use chaos_analysis::compare::refresh::Schedule;
+use chaos_common::ordering::CollectTree;
+use chaos_recording::event::Event;
+use chaos_recording::event_reader::EventReader;
 
 /// Schedules by the SHA-256 of their plans. A missing run or an invalid plan has no entry; the
 /// analysis warns if it needs one.
@@ -21,7 +20,7 @@ pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
                 Event::RunStarted(run) => Some(run),
                 _ => None,
             })?;
-        let plan = plan::read(&run.plan_path, &run.plan_text).ok()?.plan;
+        let plan = chaos_plan::read(&run.plan_path, &run.plan_text).ok()?.plan;
         Some((run.plan_sha256, Schedule::of(&plan)))
     };
     folders.iter().filter_map(of_run).collect_tree()
@@ -30,7 +29,7 @@ pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::compare::refresh::warnings;
+    use chaos_analysis::compare::refresh::warnings;
 
     /// The warnings for one variant per (max.age, ramp), all times in seconds.
     fn warnings_of(
@@ -46,7 +45,7 @@ mod tests {
                  }}]\n[[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n{group}\nramp = \
                  '{ramp}s'\nconfig = {{ 'metadata.max.age.ms' = {age}000 }}\n"
             );
-            Schedule::of(&plan::read("p.toml", &text).unwrap().plan)
+            Schedule::of(&chaos_plan::read("p.toml", &text).unwrap().plan)
         }))
     }
 

@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::CompareError;
-use crate::analyze::compare::runs::{MetricName, RunSeries};
-use crate::ids::BrokerId;
-use crate::model::Unit;
-use crate::record::broker_second::{BrokerSecond, Usage};
-use crate::record::event::{Event, GroupSecond, TimedEvent};
-use crate::record::event_reader::EventReader;
-use crate::record::histogram::LatencyHistogram;
-use crate::report::replay::ReplayError;
+use chaos_analysis::compare::runs::{MetricName, RunSeries};
+use chaos_common::ids::BrokerId;
+use chaos_model::Unit;
+use chaos_recording::broker_second::{BrokerSecond, Usage};
+use chaos_recording::event::{Event, GroupSecond, TimedEvent};
+use chaos_recording::event_reader::EventReader;
+use chaos_recording::histogram::LatencyHistogram;
+use chaos_report::replay::ReplayError;
 
 /// The series of a stored run.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
@@ -138,8 +138,8 @@ impl BaselineSeconds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{MetricId, Window};
-    use crate::record::sample::Sample;
+    use chaos_model::{MetricId, Window};
+    use chaos_recording::sample::Sample;
 
     /// Series of a run whose baseline lasts 10 s; by name.
     fn series_of(sample: Sample) -> BTreeMap<String, Vec<f64>> {

@@ -11,10 +11,10 @@ use serde::Deserialize;
 
 use super::CompareError;
 use super::manifest::{Manifest, RUNS};
-use crate::analyze::findings::Verdict;
-use crate::analyze::verdict;
-use crate::record::event::StepOutcome;
-use crate::record::files::RUN;
+use chaos_analysis::findings::Verdict;
+use chaos_analysis::verdict;
+use chaos_recording::event::StepOutcome;
+use chaos_recording::files::RUN;
 
 /// The subdirectory of a comparison that keeps the results of runs that were repeated.
 pub(super) const SET_ASIDE: &str = "set-aside";
@@ -84,7 +84,7 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     if is_empty {
         return Ok(State::Missing);
     }
-    crate::record::format::check_run(folder)?;
+    chaos_recording::format::check_run(folder)?;
     let path = folder.join(RUN);
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
@@ -139,7 +139,7 @@ pub(crate) fn count_set_aside(folder: &Path) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::replay::sample_run;
+    use chaos_report::replay::sample_run;
 
     #[test]
     fn the_state_of_a_run_is_derived_from_its_folder() {

@@ -10,14 +10,14 @@ use futures_util::stream::FuturesUnordered;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Run;
-use crate::cluster::ClusterError;
-use crate::cluster::runtime::Deployment;
-use crate::fault::UndoError;
-use crate::member::heartbeat;
-use crate::record::steps::EndCause;
 use crate::run::intake::PendingResults;
 use crate::run::{RunError, disk};
 use crate::ui::colour::Tone;
+use chaos_cluster::ClusterError;
+use chaos_cluster::runtime::Deployment;
+use chaos_member::heartbeat;
+use chaos_recording::steps::EndCause;
+use chaos_steps::fault::UndoError;
 
 impl Run<'_> {
     /// A run that a guard stops writes its results, and then returns the reason as an error, which

@@ -4,20 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{ClusterSource, Run};
-use crate::audit::Ledger;
-use crate::clock::{Moment, millis};
-use crate::cluster::runtime::Deployment;
-use crate::cluster::{self, LinkProxy};
-use crate::engine::EngineContext;
-use crate::engine::generator::Generator;
-use crate::engine::workload::Workload;
-use crate::fault::StepRunner;
-use crate::member::control::Control;
-use crate::model::{self, WatchSpec};
-use crate::probe::BrokerProbe;
-use crate::record::channel::EventSink;
-use crate::record::event::Event;
-use crate::record::steps::{RunEvent, Watched};
 use crate::run::intake::Intake;
 use crate::run::load::Load;
 use crate::run::load_test::Observer;
@@ -26,7 +12,21 @@ use crate::run::repair_watch::RepairWatch;
 use crate::run::steps::StepRecorder;
 use crate::run::{RunError, brokers, handover, layers, load_test, scope, workers};
 use crate::ui::colour::Tone;
-use crate::worker::Fleet;
+use chaos_audit::Ledger;
+use chaos_cluster::LinkProxy;
+use chaos_cluster::runtime::Deployment;
+use chaos_common::clock::{Moment, millis};
+use chaos_engine::EngineContext;
+use chaos_engine::generator::Generator;
+use chaos_engine::worker::Fleet;
+use chaos_engine::workload::Workload;
+use chaos_member::control::Control;
+use chaos_model::WatchSpec;
+use chaos_probe::BrokerProbe;
+use chaos_recording::channel::EventSink;
+use chaos_recording::event::Event;
+use chaos_recording::steps::{RunEvent, Watched};
+use chaos_steps::fault::StepRunner;
 
 /// For the analysis to reach the end of the load.
 const INTAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,7 +49,7 @@ impl Run<'_> {
         let security = cluster.access().clients;
         let context = EngineContext {
             clock: self.clock.clone(),
-            bootstrap: cluster::load_bootstrap(cluster.nodes()),
+            bootstrap: chaos_cluster::load_bootstrap(cluster.nodes()),
             security: security.clone(),
             load_start,
             steady: phases.steady_at,
@@ -113,7 +113,7 @@ impl Run<'_> {
             events.clone(),
         );
         let watch = context.generator.watch(self.clock.clone(), events.clone());
-        let brokers = cluster::load_listeners(cluster.nodes());
+        let brokers = chaos_cluster::load_listeners(cluster.nodes());
         let workloads: Vec<&dyn Workload> = self
             .workloads
             .iter()
@@ -142,7 +142,8 @@ impl Run<'_> {
             .map(|handover| handover.metrics.clone())
             .unwrap_or_default();
         let limited = plan.producers.iter().find(|group| {
-            plan.is_load_test() && (group.load == model::Load::Max || names_limit == Some(true))
+            plan.is_load_test()
+                && (group.load == chaos_model::Load::Max || names_limit == Some(true))
         });
         let observer = limited.map(|group| Observer {
             plan,
@@ -200,7 +201,7 @@ impl Run<'_> {
             // Workers in pods have other links. The padding is faster than the load, so it would
             // exceed a rate that the user has set.
             let may_pad =
-                is_local && (!self.is_existing || observer.group.load == model::Load::Max);
+                is_local && (!self.is_existing || observer.group.load == chaos_model::Load::Max);
             let load = load_on_links.borrow().filter(|_| may_pad);
             self.unless_stopped(Box::pin(observer.probe_links(load)))
                 .await;

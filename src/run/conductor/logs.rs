@@ -1,12 +1,12 @@
 //! Saves the brokers' logs after a run, and counts the requests in them.
 
 use super::Run;
-use crate::cluster::runtime::Deployment;
-use crate::cluster::{SavedLog, SavedLogs};
 use crate::run::intake::{PendingResults, RunResults};
 use crate::run::requests::{self, REQUESTS};
 use crate::run::stop::StopCause;
 use crate::ui::colour::Tone;
+use chaos_cluster::runtime::Deployment;
+use chaos_cluster::{SavedLog, SavedLogs};
 
 /// Why requests cannot be counted on a reused cluster.
 pub(super) const REUSED_CLUSTER_NOTE: &str =

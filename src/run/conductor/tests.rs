@@ -1,10 +1,10 @@
 //! The order of start, log collection and teardown on each exit path, on a fake runtime.
 
 use super::*;
-use crate::cluster::runtime::{Capability, Operation};
-use crate::fault::fake::FakeCluster;
-use crate::model::ClusterConfig;
 use crate::ui::Style;
+use chaos_cluster::runtime::{Capability, Operation};
+use chaos_model::ClusterConfig;
+use chaos_steps::fault::fake::FakeCluster;
 
 pub(crate) const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = \
                                't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = \
@@ -86,7 +86,7 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         let folder = tempfile::tempdir().unwrap();
         let clock = Clock::real();
         let stop = Stop::without_panic_hook();
-        let parsed = crate::plan::read("p.toml", &[PLAN, more].concat()).unwrap();
+        let parsed = chaos_plan::read("p.toml", &[PLAN, more].concat()).unwrap();
         let out = Some(folder.path().join("run"));
         let options = RunOptions {
             reuse: true,

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::fault::footprint::Change;
-use crate::fault::operation::flatten;
-use crate::ids::{BrokerId, ProducerIndex, TopicName};
-use crate::load::content::{Content, Contents, SAMPLE_UNIX_MS, Writer};
-use crate::model::{Load, ProducerSpec, Replication};
-use crate::ordering::Tree;
-use crate::plan::Scenario;
-use crate::plan::forecast::{Forecast, GroupForecast};
 use crate::run::scope;
+use chaos_common::ids::{BrokerId, ProducerIndex, TopicName};
+use chaos_common::ordering::Tree;
+use chaos_load::content::{Content, Contents, SAMPLE_UNIX_MS, Writer};
+use chaos_model::{Load, ProducerSpec, Replication};
+use chaos_plan::Scenario;
+use chaos_plan::forecast::{Forecast, GroupForecast};
+use chaos_steps::fault::footprint::Change;
+use chaos_steps::fault::operation::flatten;
 
 const SIZE_SAMPLES: u64 = 100;
 

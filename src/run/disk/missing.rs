@@ -4,11 +4,11 @@
 //! Such a broker fetches all that it has missed when it returns, even if the run has ended by then.
 
 use super::demand::ClusterLayout;
-use crate::fault::footprint::Change;
-use crate::fault::operation::flatten;
-use crate::ids::BrokerId;
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
+use chaos_common::ids::BrokerId;
+use chaos_common::ordering::CollectTree;
+use chaos_plan::Scenario;
+use chaos_steps::fault::footprint::Change;
+use chaos_steps::fault::operation::flatten;
 
 /// The missing brokers that the load can reach, and how. The plan's own topics are created on the
 /// other brokers.

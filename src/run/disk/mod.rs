@@ -18,17 +18,17 @@ use self::demand::{ClusterLayout, Demand, Estimate, LOG_PROPERTIES};
 pub(crate) use self::space::DiskBudget;
 use self::space::{STOP_TIME, Space};
 use super::{Existing, RunError, Site};
-use crate::clock::Clock;
-use crate::cluster::{Cluster, ClusterError, runtime};
-use crate::digits::{bytes, grouped};
-use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{Admin, ConfigResource, TopicView};
-use crate::load::content::Contents;
-use crate::member::heartbeat;
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use chaos_cluster::{Cluster, ClusterError, runtime};
+use chaos_common::clock::Clock;
+use chaos_common::digits::{bytes, grouped};
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_common::ordering::CollectTree;
+use chaos_kafka::admin::{Admin, ConfigResource, TopicView};
+use chaos_load::content::Contents;
+use chaos_member::heartbeat;
+use chaos_plan::Scenario;
 
 /// Each segment keeps a file open and two memory maps, and a broker that runs out of either exits.
 const SEGMENTS_MAX: u64 = 10_000;

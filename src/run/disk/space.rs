@@ -8,9 +8,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::demand::{Demand, UNLIMITED_BYTES_PER_SECOND};
-use crate::digits::bytes;
-use crate::ids::BrokerId;
-use crate::kafka::admin::LogDir;
+use chaos_common::digits::bytes;
+use chaos_common::ids::BrokerId;
+use chaos_kafka::admin::LogDir;
 
 /// A load is assumed to go on for this long after the last poll that allowed it.
 pub(super) const STOP_TIME: Duration = Duration::from_secs(2);

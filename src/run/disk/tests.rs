@@ -2,8 +2,8 @@
 
 use super::watch::DiskWatch;
 use super::*;
-use crate::clock::Moment;
-use crate::kafka::admin::LogDir;
+use chaos_common::clock::Moment;
+use chaos_kafka::admin::LogDir;
 
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000 * MB;
@@ -23,7 +23,7 @@ fn disk(topic: &str, group: &str, free: [u64; 3]) -> DiskUse {
         "name = 'p'\nphases = {{ warmup = '0s', steady = '10h', recovery = '0s' \
          }}\n[[topic]]\nname = 't'\n{topic}\n[[producers]]\nname = 'g'\ntopics = ['t']\n{group}"
     );
-    let plan = crate::plan::read("p.toml", &text)
+    let plan = chaos_plan::read("p.toml", &text)
         .unwrap_or_else(|problems| panic!("{problems}"))
         .plan;
     let layout = ClusterLayout {
@@ -437,7 +437,7 @@ fn a_load_reaches_a_missing_broker_through_its_replicas_and_through_new_topics()
              1\n[[producers]]\nname = 'g'\n{key} = ['{written}']\nrate = \
              '1/s'\n{more}\n[audit]\nread = 'none'"
         );
-        let plan = crate::plan::read("p.toml", &text)
+        let plan = chaos_plan::read("p.toml", &text)
             .unwrap_or_else(|problems| panic!("{problems}"))
             .plan;
         assert_eq!(

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::DiskUse;
 use super::demand::{Estimate, Unbounded};
-use crate::cluster::ClusterError;
-use crate::digits::{bytes, listed};
+use chaos_cluster::ClusterError;
+use chaos_common::digits::{bytes, listed};
 
 /// No plan bounds what programs write, so they may write this much more than its producers do. An
 /// ordinary test needs a few megabytes.

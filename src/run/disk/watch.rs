@@ -10,10 +10,10 @@ use super::demand::{Demand, Estimate, UNLIMITED_BYTES_PER_SECOND};
 use super::space::{DiskBudget, STOP_TIME, Space};
 use super::unknown::HOW_TO_ALLOW;
 use super::{DiskUse, too_many_segments};
-use crate::clock::{Clock, Moment};
-use crate::digits::bytes;
-use crate::ids::{BrokerId, TopicName};
-use crate::kafka::admin::{Admin, AdminError, RpcError};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::digits::bytes;
+use chaos_common::ids::{BrokerId, TopicName};
+use chaos_kafka::admin::{Admin, AdminError, RpcError};
 
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 const INTERVAL_MAX: Duration = Duration::from_secs(5);
@@ -213,7 +213,7 @@ impl DiskUse {
                 }
                 continue;
             };
-            let sizes = crate::kafka::admin::LogDir::largest_local_sizes(directories);
+            let sizes = chaos_kafka::admin::LogDir::largest_local_sizes(directories);
             watch.observe(clock.now(), (broker.id, broker.demand), space, sizes);
             if let Some(reason) = watch.reason_to_stop() {
                 return Some(reason);

@@ -17,13 +17,13 @@ use tokio_util::sync::CancellationToken;
 use super::RunError;
 use super::phases::{PhaseInput, PhaseMachine};
 use super::stop::Stop;
-use crate::clock::Moment;
-use crate::engine::workload::{Awaited, Workload};
-use crate::engine::{EngineContext, EngineError, GroupHandle};
-use crate::ids::{BrokerId, HostPort};
-use crate::record::event::{Event, Phase};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use chaos_common::clock::Moment;
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_engine::workload::{Awaited, Workload};
+use chaos_engine::{EngineContext, EngineError, GroupHandle};
+use chaos_recording::event::{Event, Phase};
 
 /// Timeout for closing the groups after a stop request.
 const CLOSE_MAX: Duration = Duration::from_secs(5);

@@ -3,14 +3,13 @@
 use std::sync::{Arc, Mutex};
 
 use super::*;
-use crate::clock::Clock;
-use crate::engine::fixtures;
-use crate::engine::workload::Starting;
-use crate::model;
-use crate::record::channel::{self, EventSource};
-use crate::record::event::RunStarted;
 use crate::run::stop::StopCause;
 use crate::ui::Style;
+use chaos_common::clock::Clock;
+use chaos_engine::fixtures;
+use chaos_engine::workload::Starting;
+use chaos_recording::channel::{self, EventSource};
+use chaos_recording::event::RunStarted;
 
 /// The calls that the fake group received, each with its second since the start of the load.
 type Calls = Arc<Mutex<Vec<(u64, String)>>>;
@@ -91,7 +90,7 @@ async fn run(
     let clock = Clock::real();
     let stop = Stop::default();
     let load_start = clock.now();
-    let plan = model::Phases {
+    let plan = chaos_model::Phases {
         warmup: Duration::from_secs(2),
         steady: Duration::from_secs(3),
         recovery: Duration::from_secs(4),

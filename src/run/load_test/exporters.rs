@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::record::evidence::one_line;
-use crate::record::load_test::{BrokerMetrics, REQUEST_PARTS};
+use chaos_recording::evidence::one_line;
+use chaos_recording::load_test::{BrokerMetrics, REQUEST_PARTS};
 
 /// Some rules export a rate of at most 2 under the name that others use for the idle nanoseconds.
 const IDLE_NS_MIN: f64 = 1e3;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::Observer;
-use crate::clock::Moment;
-use crate::cluster::load_listeners;
-use crate::ids::HostPort;
-use crate::kafka::admin::Caller;
-use crate::record::load_test::{LinkProbe, LoadEvent};
+use chaos_cluster::load_listeners;
+use chaos_common::clock::Moment;
+use chaos_common::ids::HostPort;
+use chaos_kafka::admin::Caller;
+use chaos_recording::load_test::{LinkProbe, LoadEvent};
 
 /// To each broker. One connection would measure a TCP window.
 const CONNECTIONS: usize = 16;

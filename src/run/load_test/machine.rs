@@ -5,10 +5,10 @@ use std::path::Path;
 use procfs_core::{CpuTime, ExplicitSystemInfo, FromRead, FromReadSI, KernelStats, ProcessCGroups};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::clock::Clock;
-use crate::record::channel::EventSink;
-use crate::record::load_test::LoadEvent;
-use crate::record::second::{second_end, second_of};
+use chaos_common::clock::Clock;
+use chaos_recording::channel::EventSink;
+use chaos_recording::load_test::LoadEvent;
+use chaos_recording::second::{second_end, second_of};
 
 /// Reports the machine's CPU time once a second, until it is dropped. Without `/proc` it reports
 /// nothing.

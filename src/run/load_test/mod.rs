@@ -16,17 +16,17 @@ use futures_util::future::join_all;
 pub(super) use self::machine::{MachineUse, watch_machine};
 pub(crate) use self::prometheus::MetricsEndpoints;
 pub(super) use self::storage::StorageCheck;
-use crate::clock::{Clock, micros};
-use crate::cluster::runtime::Deployment;
-use crate::cluster::{self, load_listeners};
-use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{Admin, Caller, ConfigResource, LogDir, Traffic};
-use crate::model::ProducerSpec;
-use crate::ordering::CollectTree;
-use crate::plan::Scenario;
-use crate::record::channel::EventSink;
-use crate::record::load_test::{Configuration, FOLLOWER_DELAY, LoadEvent};
-use crate::record::second::second_of;
+use chaos_cluster::load_listeners;
+use chaos_cluster::runtime::Deployment;
+use chaos_common::clock::{Clock, micros};
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_common::ordering::CollectTree;
+use chaos_kafka::admin::{Admin, Caller, ConfigResource, LogDir, Traffic};
+use chaos_model::ProducerSpec;
+use chaos_plan::Scenario;
+use chaos_recording::channel::EventSink;
+use chaos_recording::load_test::{Configuration, FOLLOWER_DELAY, LoadEvent};
+use chaos_recording::second::second_of;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The pauses between ApiVersions requests. They vary, so that they do not follow the period of a
@@ -64,7 +64,7 @@ impl Observer<'_> {
     pub(super) async fn watch(&self) -> Infallible {
         let identity = self.cluster.access().clients.named("chaos-observer");
         let admin = Admin::new(
-            cluster::bootstrap(self.cluster.nodes()),
+            chaos_cluster::bootstrap(self.cluster.nodes()),
             identity,
             self.clock.clone(),
         )

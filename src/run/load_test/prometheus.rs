@@ -7,12 +7,12 @@ use futures_util::future::{join_all, try_join_all};
 use hyper::Uri;
 
 use super::exporters::{missing, read};
-use crate::clock::Clock;
-use crate::digits::named;
-use crate::ids::{BrokerId, HostPort};
-use crate::kafka::net::security::http;
-use crate::record::channel::EventSink;
-use crate::record::load_test::{BrokerMetrics, LoadEvent};
+use chaos_common::clock::Clock;
+use chaos_common::digits::named;
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_kafka::net::security::http;
+use chaos_recording::channel::EventSink;
+use chaos_recording::load_test::{BrokerMetrics, LoadEvent};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause between two requests. Each costs the broker CPU time.
@@ -168,7 +168,7 @@ mod tests {
         let brokers = [1, 2].map(|id| (BrokerId(id), HostPort::new(&format!("b{id}"), 9092)));
         let endpoints = |argument: &str| {
             MetricsEndpoints::of(&[argument.to_owned()], &brokers)
-                .map(|all| crate::digits::joined(all.0.values(), " "))
+                .map(|all| chaos_common::digits::joined(all.0.values(), " "))
         };
         assert_eq!(
             endpoints("http://{host}:940{id}/metrics").unwrap(),

@@ -7,14 +7,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::clock::Clock;
-use crate::cluster::{self, runtime::Deployment};
-use crate::ids::{BrokerId, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, End};
-use crate::model::ProducerSpec;
-use crate::plan::Scenario;
-use crate::record::channel::EventSink;
-use crate::record::load_test::LoadEvent;
+use chaos_cluster::runtime::Deployment;
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
+use chaos_kafka::admin::{Admin, End};
+use chaos_model::ProducerSpec;
+use chaos_plan::Scenario;
+use chaos_recording::channel::EventSink;
+use chaos_recording::load_test::LoadEvent;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the end offsets may stand still or be unreadable. Under a quota, a broker can leave
@@ -49,7 +49,7 @@ impl StorageCheck {
         topics.sort_unstable();
         topics.dedup();
         let admin = Admin::new(
-            cluster::bootstrap(cluster.nodes()),
+            chaos_cluster::bootstrap(cluster.nodes()),
             cluster.access().clients.named("chaos-observer"),
             clock.clone(),
         );

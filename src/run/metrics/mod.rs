@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;
-use crate::report::exposition;
+use chaos_report::exposition;
 
 #[derive(Clone, Copy, Debug)]
 struct ClientLimits {
@@ -76,7 +76,7 @@ impl MetricsEndpoint {
         listener.set_nonblocking(true).map_err(cannot_listen)?;
         let address = listener.local_addr().map_err(cannot_listen)?;
         let (page, latest) = watch::channel(
-            exposition::text(&crate::analyze::meters::Meters::default(), &[]).into(),
+            exposition::text(&chaos_analysis::meters::Meters::default(), &[]).into(),
         );
         let rejected = Arc::<AtomicU64>::default();
         let ended = CancellationToken::new();

@@ -4,13 +4,13 @@ use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 use super::*;
-use crate::clock::{Clock, Moment};
-use crate::record::channel;
-use crate::record::folder::RunFolder;
-use crate::record::sample::Sample;
 use crate::run::intake::Intake;
 use crate::run::stop::Stop;
 use crate::ui::{Screen, Style};
+use chaos_common::clock::{Clock, Moment};
+use chaos_recording::channel;
+use chaos_recording::folder::RunFolder;
+use chaos_recording::sample::Sample;
 
 const ANY_PORT: &str = "127.0.0.1:0";
 
@@ -304,11 +304,11 @@ async fn the_event_reader_sets_the_page() {
     let folder = RunFolder::exactly(&keep.path().join("out")).unwrap();
     let (events, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
-    let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []")
+    let plan = chaos_plan::read("p.toml", "name = 'p'\nproducers = []")
         .unwrap()
         .plan;
     let supervisor = crate::run::supervisor::Supervisor::new(&plan, None);
-    let results = crate::report::results::Results::create(folder).unwrap();
+    let results = chaos_report::results::Results::create(folder).unwrap();
     let intake = Intake::start(
         results,
         source,

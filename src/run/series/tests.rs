@@ -1,21 +1,21 @@
 //! Every kind of series, on a cluster that has no brokers and cannot be removed.
 
 use super::*;
-use crate::analyze::bench::{Bench, Goal};
-use crate::analyze::capacity::{Axis, Search};
-use crate::fault::fake::FakeCluster;
-use crate::plan::{self, vary};
 use crate::run::compare::{ComparisonRunner, Manifest};
 use crate::run::conductor::tests::{FakeRuntime, PLAN};
 use crate::run::{
     BenchRunner, Hunt, MetricsEndpoints, Permissions, Prepared, Site, find_capacity, run_suite,
 };
 use crate::ui::Style;
+use chaos_analysis::bench::{Bench, Goal};
+use chaos_analysis::capacity::{Axis, Search};
+use chaos_plan::vary;
+use chaos_steps::fault::fake::FakeCluster;
 
 const LEFT_BEHIND: &str = "a container is left";
 
 async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyhow::Result<()> {
-    let parse = || plan::read("p.toml", PLAN).unwrap();
+    let parse = || chaos_plan::read("p.toml", PLAN).unwrap();
     let parsed = parse();
     let site = Site::default();
     let permissions = Permissions::default();
@@ -95,7 +95,7 @@ async fn run_command(command: &str, series: &Series<'_>, folder: &Path) -> anyho
                 reset: None,
                 series,
             };
-            hunt.run(&mut crate::hunt::Search::default()).await
+            hunt.run(&mut chaos_hunt::Search::default()).await
         }
         _ => {
             let variants = &vary::variants("p.toml", PLAN, &[])?;

@@ -1,10 +1,10 @@
 //! The rules for the runs of 0.1.0 agree with what steps declare.
 
-use crate::fault::operation::{Operation, Work};
-use crate::ids::BrokerId;
-use crate::plan::{built_in, read};
-use crate::record::migrate;
-use crate::record::steps::{Subject, TopicChange};
+use chaos_common::ids::BrokerId;
+use chaos_plan::{built_in, read};
+use chaos_recording::migrate;
+use chaos_recording::steps::{Subject, TopicChange};
+use chaos_steps::fault::operation::{Operation, Work};
 
 /// Uses the subjects that shipped plans may lack.
 const SUBJECTS: &str = r#"

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use kafka_chaos::analyze::Analysis;
-use kafka_chaos::analyze::layers::results::Bottleneck;
-use kafka_chaos::ids::StepNumber;
-use kafka_chaos::record::event::{Event, TimedEvent};
-use kafka_chaos::record::event_reader::EventReader;
-use kafka_chaos::record::layer_events::Layer;
+use chaos_analysis::Analysis;
+use chaos_analysis::layers::results::Bottleneck;
+use chaos_common::ids::StepNumber;
+use chaos_recording::event::{Event, TimedEvent};
+use chaos_recording::event_reader::EventReader;
+use chaos_recording::layer_events::Layer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BlockedLayer {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use kafka_chaos::report::replay::Replay;
+use chaos_report::replay::Replay;
 use serde_json::Value;
 use toml::Table;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use kafka_chaos::ids::HostPort;
+use chaos_common::ids::HostPort;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -32,8 +32,8 @@ use super::groups::Groups;
 use super::logs::Logs;
 use super::matrix::{PROPERTY, SMALL_DISK_BYTES, State};
 use super::rules::Rules;
-use crate::fake_broker::messages::{self, text};
-use crate::fake_broker::{Call, Reply, listen_on_thread};
+use chaos_fake_broker::messages::{self, text};
+use chaos_fake_broker::{Call, Reply, listen_on_thread};
 
 const CONTROLLER: BrokerId = BrokerId(9);
 const UNKNOWN_TOPIC: i16 = 3;

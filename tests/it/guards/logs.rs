@@ -9,7 +9,7 @@ use kafka_protocol::messages::list_offsets_response::{
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::*;
 
-use crate::fake_broker::messages::text;
+use chaos_fake_broker::messages::text;
 
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 const READ_COMMITTED: i8 = 1;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::report::replay::Replay;
+use chaos_report::replay::Replay;
 use serde_json::{Value, json};
 use toml::Table;
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use kafka_chaos::record::histogram::LatencyHistogram;
+use chaos_recording::histogram::LatencyHistogram;
 use serde_json::{Value, json};
 
 const WARMUP_S: i64 = 10;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::record::event_reader::EventReader;
-use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::report::results::Results;
+use chaos_recording::event_reader::EventReader;
+use chaos_recording::folder::RunFolder;
+use chaos_report::results::Results;
 use kafka_chaos::run::compare::Manifest;
 use serde_json::Value;
 

@@ -150,12 +150,12 @@ fn an_unmet_expectation_in_an_unreliable_run_is_unknown_to_the_gate_too() {
     fn expect_no_outage(events: &mut Vec<Value>) {
         let plan = "[[expect]]\nmetric = 'outage.max'\nis = '< 1s'";
         let plan = format!("{}\n{plan}\n", events[0]["plan_text"].as_str().unwrap());
-        let expectation = kafka_chaos::plan::read("p.toml", &plan)
+        let expectation = chaos_plan::read("p.toml", &plan)
             .unwrap()
             .plan
             .expectations
             .remove(0);
-        let mut event = serde_json::to_value(kafka_chaos::analyze::expected(&expectation)).unwrap();
+        let mut event = serde_json::to_value(chaos_analysis::expected(&expectation)).unwrap();
         event["time_us"] = json!(0);
         event["worker"] = json!(0);
         events.insert(1, event);

@@ -4,9 +4,8 @@ use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::cluster::labels::digest;
-use kafka_chaos::plan;
-use kafka_chaos::plan::Scenario;
+use chaos_cluster::labels::digest;
+use chaos_plan::Scenario;
 
 use super::{assert_stored, assert_superset, chaos_in, printed_json, read_json, unpack};
 use crate::program::text;
@@ -28,7 +27,7 @@ fn plans_in(folder: &Path, count: usize) -> Vec<String> {
 
 fn parse(folder: &Path, name: &str) -> Scenario {
     let text = fs::read_to_string(folder.join(name)).unwrap();
-    plan::read(name, &text)
+    chaos_plan::read(name, &text)
         .unwrap_or_else(|problems| panic!("{problems}"))
         .plan
 }

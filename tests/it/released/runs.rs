@@ -3,7 +3,7 @@
 //!
 //! Sentences are not pinned, nor are the values that the release gets wrong: each test names those.
 
-use kafka_chaos::report::replay::Replay;
+use chaos_report::replay::Replay;
 use serde_json::{Value, json};
 
 use super::{CORRECTED, assert_superset, chaos_in, read_json, unpack};

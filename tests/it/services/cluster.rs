@@ -19,8 +19,8 @@ use kafka_protocol::messages::list_offsets_response::{
 };
 use kafka_protocol::messages::*;
 
-use crate::fake_broker::messages::{self, text};
-use crate::fake_broker::{Call, Reply, listen_on_thread};
+use chaos_fake_broker::messages::{self, text};
+use chaos_fake_broker::{Call, Reply, listen_on_thread};
 
 const UNKNOWN_TOPIC: i16 = 3;
 const NOT_LEADER: i16 = 6;

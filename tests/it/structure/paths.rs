@@ -1,38 +1,17 @@
 //! Finds the paths that Rust source names, outside its comments and literals.
 
-use std::collections::BTreeSet;
-
-use super::{ALLOWED, is_below};
-
-/// Every crate-rooted path that the code names, with groups expanded.
-pub(super) fn paths_of(code: &str, at_top: bool) -> BTreeSet<String> {
-    let mut heads = vec!["crate::", "kafka_chaos::"];
-    if at_top {
-        heads.push("super::");
+/// Every path after `crate::` that the code names, with groups expanded.
+pub(super) fn paths_of(code: &str) -> Vec<String> {
+    let mut paths = Vec::new();
+    for rest in code.split("crate::").skip(1) {
+        expand(rest, "", &mut paths);
     }
-    let mut found = BTreeSet::new();
-    for head in heads {
-        for (start, _) in code.match_indices(head) {
-            if code[..start].ends_with(|before: char| {
-                before.is_alphanumeric() || before == '_' || before == ':' || before == '$'
-            }) {
-                continue;
-            }
-            let mut paths = Vec::new();
-            expand(&code[start + head.len()..], "", &mut paths);
-            // In a top-level file, `super::name` counts as a module only if it is in the table.
-            paths.retain(|path| {
-                head != "super::" || ALLOWED.iter().any(|(name, _)| is_below(path, name))
-            });
-            found.extend(paths);
-        }
-    }
-    found
+    paths
 }
 
 /// Expands one `a::b::{c, d::e}` at the start of `text` into full paths, and returns the remaining
 /// text.
-pub(super) fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) -> &'a str {
+fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) -> &'a str {
     let text = text.trim_start();
     if let Some(mut group) = text.strip_prefix('{') {
         loop {

@@ -1,6 +1,6 @@
 //! Fake brokers that send garbage, never respond, or close the connection at once.
 
-use crate::fake_broker::{Call, Reply, listen_on_thread, prefixed};
+use chaos_fake_broker::{Call, Reply, listen_on_thread, prefixed};
 
 /// How a fake broker handles a request.
 type Behaviour = fn(Call) -> Reply;

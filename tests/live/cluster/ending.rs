@@ -5,10 +5,10 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::{ClusterError, DockerCluster, Progress, UpOptions, inventory};
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::model::{ClusterConfig, NetworkMode};
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::{ClusterError, DockerCluster, Progress, UpOptions, inventory};
+use chaos_common::ids::BrokerId;
+use chaos_model::{ClusterConfig, NetworkMode};
 use tokio::sync::Notify;
 
 use super::{ONE_NODE, THREE_NODES, assert_nothing_left, down};

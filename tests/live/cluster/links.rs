@@ -5,23 +5,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use kafka_chaos::audit::Ledger;
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::{Cluster, DockerCluster, LinkProxy, Node, NodeState, UpOptions};
-use kafka_chaos::engine::generator::Generator;
-use kafka_chaos::engine::{EngineContext, requesters};
-use kafka_chaos::ids::{BrokerId, HostPort, TopicName};
-use kafka_chaos::kafka::admin::{Admin, ClusterView, NewTopic, Placement};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
-use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::kafka::wire::headers::Headers;
-use kafka_chaos::model::{
+use chaos_audit::Ledger;
+use chaos_cluster::{Cluster, DockerCluster, LinkProxy, Node, NodeState, UpOptions};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{BrokerId, HostPort, TopicName};
+use chaos_engine::generator::Generator;
+use chaos_engine::{EngineContext, requesters};
+use chaos_kafka::admin::{Admin, ClusterView, NewTopic, Placement};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
+use chaos_kafka::net::producer::{Producer, Record};
+use chaos_kafka::net::security::Security;
+use chaos_kafka::wire::headers::Headers;
+use chaos_model::{
     Active, ClientFault, ClusterConfig, Layout, LinkNeeds, Pace, RequesterGroup, TopicList,
 };
-use kafka_chaos::record::channel;
-use kafka_chaos::record::event::Event;
+use chaos_recording::channel;
+use chaos_recording::event::Event;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 

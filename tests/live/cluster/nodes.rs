@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{Cluster, DockerCluster, NodeState, UpOptions};
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::kafka::admin::{Admin, AdminError, RpcError};
-use kafka_chaos::model::ClusterConfig;
+use chaos_cluster::{Cluster, DockerCluster, NodeState, UpOptions};
+use chaos_common::clock::Clock;
+use chaos_common::ids::BrokerId;
+use chaos_kafka::admin::{Admin, AdminError, RpcError};
+use chaos_model::ClusterConfig;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::process::Command;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::owner::Owner;
-use kafka_chaos::cluster::{image, labels};
-use kafka_chaos::ids::{BrokerId, HostPort};
-use kafka_chaos::kafka::admin::{Admin, ConfigResource, NewTopic, Placement, Traffic};
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_cluster::owner::Owner;
+use chaos_cluster::{image, labels};
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_kafka::admin::{Admin, ConfigResource, NewTopic, Placement, Traffic};
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };

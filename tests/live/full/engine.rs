@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::image;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::image;
 
 use super::surviving::assert_unknown;
 use crate::plans::one_node;

@@ -1,7 +1,7 @@
 //! Node faults and a watch on three nodes that `chaos` did not start.
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::kafka::admin::PartitionView;
+use chaos_common::clock::Clock;
+use chaos_kafka::admin::PartitionView;
 
 use crate::existing::project::{Project, docker};
 use crate::existing::{incidents, plan};

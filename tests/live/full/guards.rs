@@ -6,9 +6,9 @@ mod matrix;
 
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::kafka::admin::{ConfigChange, Traffic};
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_common::clock::Clock;
+use chaos_kafka::admin::{ConfigChange, Traffic};
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 
 use self::matrix::programs::{COMMANDS, CONTAINERS, sleepers, unique_seconds};

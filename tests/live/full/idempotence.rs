@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::cluster::{Cluster, DockerCluster};
-use kafka_chaos::ids::{BrokerId, TopicName};
-use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
-use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::wire::headers::Headers;
+use chaos_cluster::{Cluster, DockerCluster};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{BrokerId, TopicName};
+use chaos_kafka::admin::{Admin, NewTopic, Placement};
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
+use chaos_kafka::net::producer::{Producer, Record};
+use chaos_kafka::wire::headers::Headers;
 
 use crate::cluster::{THREE_NODES, down, wait_for_exit};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};

@@ -1,7 +1,7 @@
 //! Clusters of several nodes on the host's network.
 
-use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::model::{ClusterConfig, Layout, NetworkMode};
+use chaos_cluster::DockerCluster;
+use chaos_model::{ClusterConfig, Layout, NetworkMode};
 
 use crate::cluster::{THREE_NODES, down};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};

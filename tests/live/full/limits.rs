@@ -4,9 +4,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::kafka::admin::ConfigChange;
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::BrokerId;
+use chaos_kafka::admin::ConfigChange;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -1,8 +1,8 @@
 //! Upgrades, replacements and a plan's own image, beyond what the shipped plans and
 //! `crate::operations` cover.
 
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::image;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::image;
 
 use crate::operations::details;
 use crate::plans::{one_node, steps};

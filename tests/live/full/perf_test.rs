@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::model::Layout;
+use chaos_cluster::DockerCluster;
+use chaos_model::Layout;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 

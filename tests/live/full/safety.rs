@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::ids::{BrokerId, PartitionIndex};
-use kafka_chaos::kafka::admin::{ConfigChange, NewTopic, PartitionView, Placement, Traffic};
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, PartitionIndex};
+use chaos_kafka::admin::{ConfigChange, NewTopic, PartitionView, Placement, Traffic};
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::CreateAclsRequest;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use rand_chacha::ChaCha8Rng;

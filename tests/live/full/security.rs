@@ -5,8 +5,8 @@ mod deployed;
 
 use std::time::Duration;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::kafka::admin::Admin;
+use chaos_common::clock::Clock;
+use chaos_kafka::admin::Admin;
 
 use crate::security::secured::SecuredCluster;
 use crate::{security, support};
@@ -32,7 +32,7 @@ async fn an_expired_broker_certificate_is_named() {
         "{diagnosis:#}"
     );
     let settings = security::auth_failures::tls(&secured);
-    let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None)
+    let client = chaos_kafka::net::security::Security::new(Some(&settings), None)
         .unwrap()
         .named("late");
     let admin = Admin::new(vec![secured.broker()], client, Clock::real())

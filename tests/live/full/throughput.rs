@@ -4,9 +4,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::DockerCluster;
-use kafka_chaos::model::Layout;
+use chaos_cluster::DockerCluster;
+use chaos_common::clock::Clock;
+use chaos_model::Layout;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use serde_json::Value;

@@ -17,7 +17,7 @@ pub(super) async fn an_acl_denial_during_a_run_gives_clear_errors(secured: &Secu
     let container = secured
         .cluster
         .run_id()
-        .container_name(kafka_chaos::ids::BrokerId(1));
+        .container_name(chaos_common::ids::BrokerId(1));
     let out = secured.out("300s");
     let stop = Stop::default();
     let denying = async {

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::ids::{HostPort, TopicName};
-use kafka_chaos::kafka::admin::Admin;
-use kafka_chaos::kafka::core::config::ProducerConfig;
-use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver};
-use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_chaos::kafka::net::security::{
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{HostPort, TopicName};
+use chaos_kafka::admin::Admin;
+use chaos_kafka::core::config::ProducerConfig;
+use chaos_kafka::event::{BatchDelivery, ClientEvent, ClientObserver};
+use chaos_kafka::net::producer::{Producer, Record};
+use chaos_kafka::net::security::{
     ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings,
 };
-use kafka_chaos::kafka::wire::headers::Headers;
+use chaos_kafka::wire::headers::Headers;
 use kafka_protocol::protocol::StrBytes;
 use tokio::net::TcpStream;
 

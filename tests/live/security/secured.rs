@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{AccessParts, Cluster, DockerCluster};
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::plan;
+use chaos_cluster::{AccessParts, Cluster, DockerCluster};
+use chaos_common::clock::Clock;
+use chaos_common::ids::HostPort;
 use kafka_chaos::run::{Permissions, RunOptions, Site, Stop, run_at};
 use kafka_chaos::ui::{Screen, Style};
 use serde_json::Value;
@@ -60,7 +59,8 @@ impl SecuredCluster {
     pub(crate) async fn up(test: &str, security: &str, config: &str) -> Self {
         let security = security.to_owned();
         let config = config.to_owned();
-        let checked = plan::read("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
+        let checked =
+            chaos_plan::read("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
         let cluster = DockerCluster::create(&checked.plan.cluster, &run_id(test), &up_options())
             .await
             .unwrap();
@@ -80,7 +80,7 @@ impl SecuredCluster {
     /// Runs the plan on this cluster, with a recovery phase of this length.
     pub(crate) async fn run(&self, recovery: &str, stop: &Stop) -> Results {
         let clock = Clock::real();
-        let checked = plan::read(
+        let checked = chaos_plan::read(
             "secured.toml",
             &plan_text(&self.security, &self.config, recovery),
         )

@@ -1,9 +1,9 @@
 //! Records that are written while the metadata log is followed.
 
-use kafka_chaos::clock::Clock;
-use kafka_chaos::kafka::admin::Admin;
-use kafka_chaos::kafka::raft::LogEntry;
-use kafka_chaos::kafka::raft::record::MetadataRecord;
+use chaos_common::clock::Clock;
+use chaos_kafka::admin::Admin;
+use chaos_kafka::raft::LogEntry;
+use chaos_kafka::raft::record::MetadataRecord;
 
 use super::create_topic;
 use super::seen::Seen;

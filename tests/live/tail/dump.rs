@@ -6,12 +6,12 @@ use std::process::Command;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kafka_chaos::ids::{BrokerId, PartitionIndex, TopicId};
-use kafka_chaos::kafka::raft::record::{
+use chaos_common::ids::{BrokerId, PartitionIndex, TopicId};
+use chaos_kafka::raft::record::{
     BrokerChange, BrokerRegistration, ControlRecord, ControllerRegistration, Endpoint,
     FeatureRange, MetadataRecord, PartitionChangeRecord, PartitionRecord,
 };
-use kafka_chaos::kafka::raft::{LogEntry, TailRecord};
+use chaos_kafka::raft::{LogEntry, TailRecord};
 use serde_json::Value;
 use uuid::Uuid;
 

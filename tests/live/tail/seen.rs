@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kafka_chaos::clock::{Clock, Moment};
-use kafka_chaos::ids::{BrokerId, HostPort};
-use kafka_chaos::kafka::net::traffic::Traffic;
-use kafka_chaos::kafka::raft::image::{Change, Image};
-use kafka_chaos::kafka::raft::{
-    ImageReason, Tail, TailConfig, TailEvent, TailObserver, TailRecord,
-};
+use chaos_common::clock::{Clock, Moment};
+use chaos_common::ids::{BrokerId, HostPort};
+use chaos_kafka::net::traffic::Traffic;
+use chaos_kafka::raft::image::{Change, Image};
+use chaos_kafka::raft::{ImageReason, Tail, TailConfig, TailEvent, TailObserver, TailRecord};
 
 /// A record, with the arrival times of its Fetch response and of the first response that showed it
 /// as committed.
@@ -99,7 +97,7 @@ impl SeenState {
             self.violations
                 .push(format!("offset {} is refused: {reason}", record.offset));
         }
-        if let kafka_chaos::kafka::raft::LogEntry::Metadata(metadata) = &record.entry {
+        if let chaos_kafka::raft::LogEntry::Metadata(metadata) = &record.entry {
             self.image.replay(metadata).unwrap();
         }
         self.records.insert(

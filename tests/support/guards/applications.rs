@@ -3,10 +3,10 @@
 //! The application only writes its bootstrap servers into a file, and the test sends its requests.
 
 use bytes::{Bytes, BytesMut};
-use kafka_chaos::clock::Clock;
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::kafka::admin::Traffic;
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_common::clock::Clock;
+use chaos_common::ids::HostPort;
+use chaos_kafka::admin::Traffic;
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::offset_commit_request::{

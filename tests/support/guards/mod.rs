@@ -21,11 +21,11 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::Duration;
 
+use chaos_common::clock::Clock;
+use chaos_common::ids::HostPort;
+use chaos_kafka::admin::Traffic;
+use chaos_kafka::net::rpc::Rpc;
 use futures_util::future::join_all;
-use kafka_chaos::clock::Clock;
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::kafka::admin::Traffic;
-use kafka_chaos::kafka::net::rpc::Rpc;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{
     DescribeConfigsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, MetadataRequest,

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_common::ids::HostPort;
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::BytesMut;
-use kafka_chaos::ids::HostPort;
+use chaos_common::ids::HostPort;
 use kafka_protocol::messages::RequestHeader;
 use kafka_protocol::protocol::{Encodable, Request};
 use tokio::net::{TcpListener, TcpStream};

@@ -3,8 +3,8 @@
 //! The application only writes its bootstrap servers into a file, and the test sends its requests.
 
 use bytes::{Bytes, BytesMut};
-use kafka_chaos::ids::HostPort;
-use kafka_chaos::kafka::net::rpc::Rpc;
+use chaos_common::ids::HostPort;
+use chaos_kafka::net::rpc::Rpc;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kafka_chaos::digits::grouped;
+use chaos_common::digits::grouped;
 
 use crate::commands::{FILE, Row, Size};
 use crate::page::{Section, rows, table, three_digits};

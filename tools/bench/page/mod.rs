@@ -14,7 +14,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
-use kafka_chaos::digits::grouped;
+use chaos_common::digits::grouped;
 use serde::de::DeserializeOwned;
 
 use crate::about::{Environment, PARTS};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::digits::grouped;
+use chaos_common::digits::grouped;
 
 use crate::bars;
 use crate::page::ratios::Ratio;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use kafka_chaos::digits::grouped;
+use chaos_common::digits::grouped;
 
 use crate::bars;
 use crate::page::micro::time;

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use bytes::BufMut;
-use kafka_chaos::clock::Clock;
-use kafka_chaos::ids::ProducerIndex;
-use kafka_chaos::load::payload::Payload;
+use chaos_common::clock::Clock;
+use chaos_common::ids::ProducerIndex;
+use chaos_load::payload::Payload;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 
@@ -244,7 +244,7 @@ async fn produce(
 fn a_request_decodes_to_intact_records() {
     let frame = bytes::Bytes::copy_from_slice(&Requests::new(7).next(2, 9_000)[4..]);
     let request: kafka_protocol::messages::ProduceRequest =
-        crate::fake_broker::Call::decode(frame).unwrap().request();
+        chaos_fake_broker::Call::decode(frame).unwrap().request();
     let data = &request.topic_data[0].partition_data[0];
     assert_eq!(
         (
@@ -260,7 +260,7 @@ fn a_request_decodes_to_intact_records() {
             .records;
     assert_eq!(records.len(), 9_000);
     for record in records {
-        let identity = kafka_chaos::load::payload::parse(&record.value.unwrap()).unwrap();
+        let identity = chaos_load::payload::parse(&record.value.unwrap()).unwrap();
         assert_eq!(
             (identity.sequence, identity.is_intact),
             (Some(record.offset.unsigned_abs()), Some(true))

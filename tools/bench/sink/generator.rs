@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use kafka_chaos::audit::Ledger;
-use kafka_chaos::audit::ledger::RECORDS_MAX;
-use kafka_chaos::clock::Clock;
-use kafka_chaos::engine::generator::Generator;
-use kafka_chaos::engine::native::NativeEngine;
-use kafka_chaos::engine::{Engine, EngineContext, consumers};
-use kafka_chaos::ids::BrokerId;
-use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::model::{ConsumerSpec, ProducerSpec};
-use kafka_chaos::record::channel::{self, EventSource};
-use kafka_chaos::record::event::{Event, Totals};
-use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::report::results::Results;
+use chaos_audit::Ledger;
+use chaos_audit::ledger::RECORDS_MAX;
+use chaos_common::clock::Clock;
+use chaos_common::ids::BrokerId;
+use chaos_engine::generator::Generator;
+use chaos_engine::native::NativeEngine;
+use chaos_engine::{Engine, EngineContext, consumers};
+use chaos_kafka::net::security::Security;
+use chaos_model::{ConsumerSpec, ProducerSpec};
+use chaos_recording::channel::{self, EventSource};
+use chaos_recording::event::{Event, Totals};
+use chaos_recording::folder::RunFolder;
+use chaos_report::results::Results;
 
 use super::{CLIENT_CORE, Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC, orders, tls};
 use crate::measured::{Measurement, own_cpu_seconds};
@@ -103,7 +103,7 @@ fn group_of(args: &CaseArgs) -> anyhow::Result<ProducerSpec> {
          }}]\n[[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = \
          '{RECORD_BYTES} B'{keys} }}\n[producers.config]\n{config}"
     );
-    let checked = kafka_chaos::plan::read("bench", &text)
+    let checked = chaos_plan::read("bench", &text)
         .map_err(|problems| anyhow!("{}", problems.render(false)))?;
     checked
         .plan

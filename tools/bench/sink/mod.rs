@@ -17,9 +17,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use chaos_cluster::{RunId, image};
+use chaos_common::clock::Clock;
 use clap::{Args, ValueEnum};
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::{RunId, image};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;

@@ -105,7 +105,7 @@ pub(crate) fn librdkafka(load: &crate::load::LoadArgs) -> anyhow::Result<Measure
         )
     };
     next()?;
-    let clock = kafka_chaos::clock::Clock::real();
+    let clock = chaos_common::clock::Clock::real();
     let started = clock.now();
     for _ in 0..load.records {
         next()?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use bytes::{Buf, BytesMut};
-use kafka_chaos::kafka::core::config::ProducerConfig;
+use chaos_kafka::core::config::ProducerConfig;
 use kafka_protocol::messages::{
     ApiKey, InitProducerIdResponse, MetadataResponse, ProduceRequest, ProducerId,
 };
@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use super::source::{self, Log};
 use super::{Case, TOPIC, tls};
 use crate::cluster::PARTITIONS;
-use crate::fake_broker::{Call, Reply, messages, prefixed};
+use chaos_fake_broker::{Call, Reply, messages, prefixed};
 
 pub(super) const BROKERS: i32 = 3;
 

@@ -2,7 +2,7 @@
 //! group of one.
 
 use bytes::{BufMut, Bytes};
-use kafka_chaos::kafka::wire::compression::Codec;
+use chaos_kafka::wire::compression::Codec;
 use kafka_protocol::messages::find_coordinator_response::FindCoordinatorResponse;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::list_offsets_response::{
@@ -23,7 +23,7 @@ use super::floor::{
     ATTRIBUTES_AT, BATCH_HEADER_BYTES, BATCH_LENGTH_AT, CRC_AT, Requests, put_varint,
 };
 use super::{TOPIC, orders};
-use crate::fake_broker::{Call, Reply};
+use chaos_fake_broker::{Call, Reply};
 
 /// A batch has 16 KiB, and those of one partition have 1 MiB: the defaults of the Java producer and
 /// consumer.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use kafka_chaos::kafka::net::security::{Security, TlsSettings};
+use chaos_kafka::net::security::{Security, TlsSettings};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command as Program, ExitStatus, Output};
 
 use anyhow::Context as _;
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::inventory;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::inventory;
 
 use super::fault::Fault;
 use super::folder::{Folder, read};

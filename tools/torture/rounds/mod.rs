@@ -15,8 +15,8 @@ mod tail;
 use std::path::Path;
 
 use anyhow::Context as _;
-use kafka_chaos::cluster::daemon::Daemon;
-use kafka_chaos::cluster::image;
+use chaos_cluster::daemon::Daemon;
+use chaos_cluster::image;
 
 pub(crate) use self::round::Outcome;
 

@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use self::flaw::flaw;
 use super::CompareError;
 use super::order::{Role, Slot, order};
-use crate::model::secret;
-use crate::plan::vary::{Change, Setting, Variant, VaryError};
-use crate::plan::{self, Scenario, vary};
-use crate::record::files::replace;
-use crate::record::format::{FORMAT, Versioned, unversioned};
+use chaos_model::secret;
+use chaos_plan::vary::{Change, Setting, Variant, VaryError};
+use chaos_plan::{Scenario, vary};
+use chaos_recording::files::replace;
+use chaos_recording::format::{FORMAT, Versioned, unversioned};
 
 /// The file's name, in the comparison's folder.
 pub(crate) const MANIFEST: &str = "comparison.json";
@@ -184,12 +184,15 @@ impl Manifest {
     /// commands are those of that text, or of one of the `node_maps`.
     pub(crate) fn unmasked(&self, plan_file: &str, node_maps: &[String]) -> Self {
         let is_original = |text: &String| {
-            plan::read(&self.plan_path, text)
+            chaos_plan::read(&self.plan_path, text)
                 .is_ok_and(|read| read.plan.source.sha256 == self.plan_sha256)
         };
         let mut candidates = Vec::new();
         // A command after `--` makes tables of an inline list, which can change their quotes.
-        for source in [plan_file, &plan::command::extendable(plan_file, "apps")] {
+        for source in [
+            plan_file,
+            &chaos_plan::command::extendable(plan_file, "apps"),
+        ] {
             let with_env = secret::restore_env(&self.plan_text, source);
             for nodes in node_maps.iter().map(String::as_str).chain([plan_file]) {
                 candidates.extend(secret::restore_node_commands(&with_env, nodes));
@@ -207,7 +210,7 @@ impl Manifest {
     /// version would vary it differently.
     pub fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
         let variants = vary::stored_variants(&self.plan_path, &self.plan_text, &self.changes)?;
-        let base = plan::read(&self.plan_path, &self.plan_text)
+        let base = chaos_plan::read(&self.plan_path, &self.plan_text)
             .map_err(VaryError::from)?
             .plan;
         if base.source.sha256 != self.plan_sha256 {

@@ -4,7 +4,7 @@ use super::*;
 
 fn variants(plan_text: &str, changes: &[Change]) -> (Scenario, Vec<Variant>) {
     (
-        plan::read("p.toml", plan_text).unwrap().plan,
+        chaos_plan::read("p.toml", plan_text).unwrap().plan,
         vary::variants("p.toml", plan_text, changes).unwrap(),
     )
 }
@@ -78,7 +78,7 @@ fn a_stored_comparison_that_varied_a_secret_still_resumes() {
         "cluster.config.plugin.token=one,two".to_owned(),
     )];
     assert!(vary::variants("p.toml", &text, &changes).is_err());
-    let plan = plan::read("p.toml", &text).unwrap().plan;
+    let plan = chaos_plan::read("p.toml", &text).unwrap().plan;
     let variants = vary::stored_variants("p.toml", &text, &changes).unwrap();
     let stored = Manifest::of(&plan, &changes, 1, None, &variants);
     assert_eq!(stored.variants(Path::new("stored")).unwrap().len(), 2);
@@ -111,7 +111,7 @@ fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resume
     // The release appended the property and kept the variable.
     let released = [4, 5].map(|threads| text(&format!("\"num.io.threads\" = {threads}\n")));
     for (variant, text) in stored.variants.iter_mut().zip(&released) {
-        variant.plan_sha256 = plan::read("p.toml", text).unwrap().plan.source.sha256;
+        variant.plan_sha256 = chaos_plan::read("p.toml", text).unwrap().plan.source.sha256;
     }
     for resumed in [
         stored.variants(Path::new("stored")).unwrap(),

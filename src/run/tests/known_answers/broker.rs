@@ -21,10 +21,10 @@ use kafka_protocol::records::{
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 
-use crate::clock::{Clock, Moment, loopback};
-use crate::ids::HostPort;
-use crate::kafka::wire::fake_broker::messages::{self, text};
-use crate::kafka::wire::fake_broker::{Call, Handler, Reply, serve_pipelined};
+use chaos_common::clock::{Clock, Moment, loopback};
+use chaos_common::ids::HostPort;
+use chaos_fake_broker::messages::{self, text};
+use chaos_fake_broker::{Call, Handler, Reply, serve_pipelined};
 
 const API_VERSIONS_DELAY: Duration = Duration::from_millis(2);
 const METADATA_DELAY: Duration = Duration::from_millis(5);

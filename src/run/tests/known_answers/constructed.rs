@@ -4,25 +4,25 @@
 use std::collections::BTreeMap;
 
 use super::{Answer, Case, Recording, is};
-use crate::ids::{BrokerId, ProducerIndex, orders};
-use crate::record::apps::{
+use chaos_common::ids::{BrokerId, ProducerIndex, orders};
+use chaos_recording::apps::{
     APP_ENGINE, AppAudit, AppEnvelope, AppEvent, AppKind, AppSecond, GroupUse, Progress, Resumed,
     WireCounts,
 };
-use crate::record::broker_second::Usage;
-use crate::record::effects::{FlowCounts, FlowLatency, FlowOutcome, FlowResult};
-use crate::record::event::{Event, Totals};
-use crate::record::groups::{
+use chaos_recording::broker_second::Usage;
+use chaos_recording::effects::{FlowCounts, FlowLatency, FlowOutcome, FlowResult};
+use chaos_recording::event::{Event, Totals};
+use chaos_recording::groups::{
     Anomaly, AnomalyKind, CoordinatorView, GroupAudit, GroupEvent, Pause, ProcessState,
     Sample as GroupSample, TransactionCounts,
 };
-use crate::record::histogram::LatencyHistogram;
-use crate::record::layer_events::BrokerReport;
-use crate::record::load_test::LoadEvent;
-use crate::record::sample::layers::succeeded;
-use crate::record::sample::scenarios::{MOVED, STEADY, cluster, killed};
-use crate::record::sample::{Pair, Sample};
-use crate::record::steps::{RunEvent, Watched};
+use chaos_recording::histogram::LatencyHistogram;
+use chaos_recording::layer_events::BrokerReport;
+use chaos_recording::load_test::LoadEvent;
+use chaos_recording::sample::layers::succeeded;
+use chaos_recording::sample::scenarios::{MOVED, STEADY, cluster, killed};
+use chaos_recording::sample::{Pair, Sample};
+use chaos_recording::steps::{RunEvent, Watched};
 
 const PLAN: &str = "name = 'p'\ncluster = { nodes = 1 }\ntopic = [{ name = 'orders', partitions = \
                     2, replication = 1 }, { name = 'out', partitions = 1, replication = 1 \
@@ -68,7 +68,7 @@ pub(super) fn every_percentile() -> Case {
         let mean_ms = f64::from(units * unit_ms) / 100_000.0;
         all.push(is(&format!("{family}.mean"), mean_ms));
         all.into_iter()
-            .filter(|answer| crate::model::MetricId::find(&answer.metric).is_some())
+            .filter(|answer| chaos_model::MetricId::find(&answer.metric).is_some())
     };
     let families = [
         ("latency", 10),
@@ -649,7 +649,7 @@ fn copying(failing: &[i64]) -> Recording {
         -2_000,
         AppEvent::Process {
             instance: 0,
-            state: crate::record::apps::ProcessState::Running,
+            state: chaos_recording::apps::ProcessState::Running,
         },
     );
     sample = of_app(
@@ -796,7 +796,7 @@ pub(super) fn a_backlog() -> Case {
                     "{PLAN}[[consumers]]\nname = 'c'\ntopics = ['orders']\nbacklog = '75 kB'\n"
                 );
                 run.versions.insert("opt_level".to_owned(), "0".to_owned());
-                run.consumers = vec![crate::record::event::ConsumerInfo {
+                run.consumers = vec![chaos_recording::event::ConsumerInfo {
                     name: "c".to_owned(),
                     topics: vec!["orders".to_owned()],
                 }];

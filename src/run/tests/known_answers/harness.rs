@@ -5,25 +5,25 @@ use std::time::Duration;
 
 use super::Recording;
 use super::broker::{Broker, Program};
-use crate::audit::ledger::RECORDS_MAX;
-use crate::audit::{Ledger, events, reader};
-use crate::clock::Clock;
-use crate::cluster::RunId;
-use crate::engine::generator::Generator;
-use crate::engine::share::{Division, Share};
-use crate::engine::{EngineContext, fixtures};
-use crate::ids::{BrokerId, StepNumber};
-use crate::plan::Scenario;
-use crate::record::channel::{self, EventSink};
-use crate::record::event::{Event, StepOutcome};
-use crate::record::load_test::LoadEvent;
-use crate::record::steps::{Effect, NodeEffect, Subject};
-use crate::record::workers::{WorkerEnvelope, WorkerEvent};
 use crate::run::load::Load;
 use crate::run::phases::PhaseMachine;
 use crate::run::started;
 use crate::run::stop::{Stop, StopCause};
 use crate::ui::{Screen, Style};
+use chaos_audit::ledger::RECORDS_MAX;
+use chaos_audit::{Ledger, events, reader};
+use chaos_cluster::RunId;
+use chaos_common::clock::Clock;
+use chaos_common::ids::{BrokerId, StepNumber};
+use chaos_engine::generator::Generator;
+use chaos_engine::share::{Division, Share};
+use chaos_engine::{EngineContext, fixtures};
+use chaos_plan::Scenario;
+use chaos_recording::channel::{self, EventSink};
+use chaos_recording::event::{Event, StepOutcome};
+use chaos_recording::load_test::LoadEvent;
+use chaos_recording::steps::{Effect, NodeEffect, Subject};
+use chaos_recording::workers::{WorkerEnvelope, WorkerEvent};
 
 const HEAD: &str = "name = 'p'\ncluster = { nodes = 1 }\ntopic = [{ name = 't', partitions = 1, \
                     replication = 1 }]\n";
@@ -41,7 +41,7 @@ pub(super) struct Experiment {
 
 impl Experiment {
     pub(super) fn record(self) -> Recording {
-        let plan = crate::plan::read("p.toml", &format!("{HEAD}{}", self.plan))
+        let plan = chaos_plan::read("p.toml", &format!("{HEAD}{}", self.plan))
             .unwrap_or_else(|problems| panic!("{problems}"))
             .plan;
         tokio::runtime::Builder::new_current_thread()

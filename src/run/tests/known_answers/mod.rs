@@ -16,13 +16,13 @@ mod random;
 use std::collections::BTreeSet;
 
 use self::broker::Served;
-use crate::analyze::Analysis;
-use crate::model::{MetricId, Unit, Window};
-use crate::record::event::TimedEvent;
-use crate::record::folder::RunFolder;
-use crate::report::replay::Replay;
-use crate::report::results::Results;
-use crate::report::summary::View;
+use chaos_analysis::Analysis;
+use chaos_model::{MetricId, Unit, Window};
+use chaos_recording::event::TimedEvent;
+use chaos_recording::folder::RunFolder;
+use chaos_report::replay::Replay;
+use chaos_report::results::Results;
+use chaos_report::summary::View;
 
 /// A histogram rounds a time up to three significant digits.
 const HISTOGRAM_ERROR: f64 = 0.001;
@@ -263,8 +263,8 @@ fn every_row_of_the_headline_has_a_known_answer() {
     // These only quote other text.
     const QUOTES: [&str; 2] = ["Command", "Settings"];
     let source = concat!(
-        include_str!("../../../report/headline.rs"),
-        include_str!("../../../report/headline/traffic.rs")
+        include_str!("../../../../crates/report/src/headline.rs"),
+        include_str!("../../../../crates/report/src/headline/traffic.rs")
     );
     let is_label = |text: &&str| {
         text.starts_with(char::is_uppercase)

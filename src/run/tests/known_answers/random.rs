@@ -4,9 +4,9 @@ use proptest::prelude::*;
 
 use super::broker::Served;
 use super::{analysed, is, unknown, wrong_answers};
-use crate::record::event::{Event, Phase, Totals};
-use crate::record::histogram::LatencyHistogram;
-use crate::record::sample::Sample;
+use chaos_recording::event::{Event, Phase, Totals};
+use chaos_recording::histogram::LatencyHistogram;
+use chaos_recording::sample::Sample;
 
 /// One acknowledgement: its time in milliseconds, its latency in microseconds, and which group on
 /// which worker it belongs to.

@@ -6,10 +6,10 @@ use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use kafka_chaos::clock::Clock;
-use kafka_chaos::cluster::owner::Owner;
-use kafka_chaos::cluster::{image, labels};
-use kafka_chaos::ids::HostPort;
+use chaos_cluster::owner::Owner;
+use chaos_cluster::{image, labels};
+use chaos_common::clock::Clock;
+use chaos_common::ids::HostPort;
 
 use crate::support::{KAFKA, run_id};
 

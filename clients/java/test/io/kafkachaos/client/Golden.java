@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.LongStream;
 
-/** Schedules, keys and values of a few producers, as {@code src/load/golden.rs} writes them. */
+/** Schedules, keys and values of a few producers, as {@code crates/load/src/golden.rs} writes them. */
 final class Golden {
     private static final long PLAN_SEED = 7;
     private static final String[] GROUPS = {"steady", "größer"};

@@ -1,0 +1,435 @@
+//! The errors behind failed records, failed commits and clients that did not recover, worded once
+//! for every summary.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use kafka_protocol::messages::ApiKey;
+
+use crate::Analysis;
+use crate::apps::model::App;
+use crate::consumers::error_name;
+use crate::evidence::broker_code;
+use chaos_common::clock::SECOND_US;
+use chaos_common::digits::{counted, joined, seconds};
+use chaos_common::masking::Masked;
+use chaos_common::ordering::{CollectTree, Order};
+use chaos_kafka::wire::error::ErrorCode;
+use chaos_recording::apps::ApiError;
+use chaos_recording::error_sums::{ErrorKey, ErrorSum};
+use chaos_recording::evidence::one_line;
+
+/// The first error and the most frequent of the others.
+const SHOWN_MAX: usize = 3;
+
+/// A batch that times out was last retried at most this long before.
+const LAST_RETRY_US: i64 = 5 * SECOND_US;
+
+/// What the count of an error is that of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Counted {
+    FailedRecords,
+    IndeterminateRecords,
+    /// Those of requests, retries or a consumer.
+    Errors,
+}
+
+/// One error of one client.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientError {
+    pub(crate) client: String,
+    pub(crate) first_us: i64,
+    pub(crate) count: u64,
+    pub(crate) is_retry: bool,
+    pub(crate) counted: Counted,
+    /// Such as `INVALID_RECORD`.
+    pub(crate) name: String,
+    /// Such as "20 records of `g` failed with INVALID_RECORD".
+    pub(crate) what: String,
+    message: Masked,
+}
+
+impl ClientError {
+    /// Without its full stop.
+    pub(crate) fn message(&self) -> Option<&str> {
+        let message = self
+            .message
+            .strip_suffix('.')
+            .filter(|rest| !rest.ends_with('.'))
+            .unwrap_or(&self.message);
+        Some(message).filter(|message| !message.is_empty())
+    }
+
+    /// `: "Too large"`, or nothing.
+    fn quotation(&self) -> String {
+        self.message()
+            .map_or_else(String::new, |message| format!(": \"{message}\""))
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        self.what.clone() + &self.quotation()
+    }
+}
+
+/// The errors of the clients that had failures. Their counts cover the whole run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Errors {
+    all: Vec<ClientError>,
+    /// The groups and applications whose failed records have an error.
+    writers: BTreeSet<String>,
+}
+
+impl Errors {
+    pub(crate) fn all(&self, apps: &[App]) -> Vec<ClientError> {
+        let on_wire = apps
+            .iter()
+            .filter(|app| app.is_process())
+            .flat_map(|app| on_wire(app, self.writers.contains(&app.name)));
+        self.all.iter().cloned().chain(on_wire).collect()
+    }
+
+    /// Forgets the errors of a client's records.
+    pub(crate) fn remove(&mut self, client: &str) {
+        self.all.retain(|error| error.client != client);
+    }
+
+    /// The earliest error first. `None` without failures.
+    pub(crate) fn sentence(&self, apps: &[App]) -> Option<String> {
+        let mut all = self.all(apps);
+        all.order_by_key(|error| error.first_us);
+        let mut later = all.split_off(all.len().min(1));
+        later.order_by_key(|error| Reverse(error.count));
+        let omitted = later.split_off(later.len().min(SHOWN_MAX - 1)).len();
+        later.order_by_key(|error| error.first_us);
+        let text = |error: &ClientError| {
+            format!(
+                "{}, first at {} s{}",
+                error.what,
+                seconds(error.first_us),
+                error.quotation()
+            )
+        };
+        let more = (omitted > 0).then(|| format!("and {} of error", counted(omitted, "more kind")));
+        (!all.is_empty()).then(|| joined(all.iter().chain(&later).map(text).chain(more), "; "))
+    }
+}
+
+impl Analysis {
+    /// The errors of records and consumers that occurred in this time.
+    pub(crate) fn main_error(&self, during_us: Range<i64>) -> Errors {
+        let writers = self
+            .errors
+            .sums()
+            .filter(|(key, _)| key.is_failure())
+            .map(|(key, _)| key.group.clone())
+            .collect_tree();
+        Errors {
+            all: [
+                self.errors_of_records(&during_us),
+                self.errors_of_consumers(&during_us),
+            ]
+            .concat(),
+            writers,
+        }
+    }
+
+    /// The errors of records, and the retried errors that lasted until records failed: a timeout
+    /// does not name them.
+    fn errors_of_records(&self, during_us: &Range<i64>) -> Vec<ClientError> {
+        let is_during =
+            |sum: &ErrorSum| sum.first_us < during_us.end && sum.last_us >= during_us.start;
+        let failures = Vec::from_iter(
+            self.errors
+                .sums()
+                .filter(|(key, sum)| key.is_failure() && is_during(sum)),
+        );
+        let led_to_failure = |(key, sum): &(&ErrorKey, &ErrorSum)| {
+            let mut group_failures = failures
+                .iter()
+                .filter(|(failure, _)| failure.group == key.group);
+            key.is_retry()
+                && group_failures
+                    .clone()
+                    .all(|(failure, _)| failure.code != key.code)
+                && group_failures.any(|(_, failed)| {
+                    (sum.first_us..=sum.last_us + LAST_RETRY_US).contains(&failed.first_us)
+                })
+        };
+        failures
+            .iter()
+            .copied()
+            .chain(self.errors.sums().filter(led_to_failure))
+            .map(of_records)
+            .collect()
+    }
+
+    /// Consumers retry most errors, so theirs count only if commits failed, or if they read nothing
+    /// afterwards.
+    fn errors_of_consumers(&self, during_us: &Range<i64>) -> Vec<ClientError> {
+        let mut all = Vec::new();
+        for consumer in self.consumers.named(None) {
+            let group = self
+                .consumer_groups()
+                .iter()
+                .find(|group| group.name == consumer.name && !group.is_app);
+            let has_failed = group.is_some_and(|group| {
+                group.totals.commit_failures > 0
+                    || group
+                        .history
+                        .pauses
+                        .iter()
+                        .any(|(_, pause)| pause.is_hang())
+            });
+            let from_second = consumer
+                .last_read
+                .filter(|_| !has_failed)
+                .map_or(i64::MIN, |second| second + 1);
+            for (kind, (count, seconds)) in consumer
+                .error_times
+                .iter()
+                .filter(|(_, (_, seconds))| seconds.end > from_second)
+            {
+                let what = format!(
+                    "`{}` had {}",
+                    consumer.name,
+                    counted(*count as usize, &format!("{} error", error_name(kind)))
+                );
+                let client = consumer.name.clone();
+                let first_us = seconds.start * SECOND_US;
+                let error = ClientError {
+                    client,
+                    first_us,
+                    count: *count,
+                    is_retry: false,
+                    counted: Counted::Errors,
+                    name: error_name(kind),
+                    what,
+                    message: Masked::default(),
+                };
+                if error.first_us < during_us.end && seconds.end * SECOND_US > during_us.start {
+                    all.push(error);
+                }
+            }
+        }
+        all
+    }
+}
+
+/// The failed requests of an application: its writes if it reported failures that no record's error
+/// explains, its commits while they kept failing, and all of them during a stall that never ended.
+fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
+    let stalled_second = app
+        .stalls()
+        .iter()
+        .map(|stall| stall.start_ms.div_euclid(1_000))
+        .min();
+    let commits = app
+        .work
+        .as_ref()
+        .and_then(|work| work.commit_failures.as_ref());
+    let commits_ms = commits
+        .map(|failures| failures.start_ms..failures.start_ms + failures.duration_ms)
+        .unwrap_or_default();
+    let is_of_failure = |error: &ApiError, second: i64| {
+        let is_write = error.is_from(ApiKey::Produce);
+        if is_write && has_record_errors {
+            return false;
+        }
+        let is_commit =
+            error.is_from(ApiKey::OffsetCommit) || error.is_from(ApiKey::TxnOffsetCommit);
+        let is_in_stall = stalled_second.is_some_and(|from| second >= from);
+        (is_write && app.failed > Some(0))
+            || (is_commit && commits_ms.contains(&(second * 1_000)))
+            || (is_in_stall && !error.is_routine())
+    };
+    let mut sums: BTreeMap<&ApiError, (u64, i64)> = BTreeMap::new();
+    for second in &app.seconds {
+        let errors = second.counts.errors.iter();
+        for (key, count) in errors.filter(|(key, _)| is_of_failure(key, second.second)) {
+            let (sum, first) = sums.entry(key).or_insert((0, second.second));
+            *sum += count;
+            *first = second.second.min(*first);
+        }
+    }
+    let error = |(key, (count, second)): (&ApiError, (u64, i64))| {
+        let (api, error) = (&key.api_name, &key.error_name);
+        let what = format!(
+            "{} of `{}` failed with {error}",
+            counted(count as usize, &format!("{api} request")),
+            app.name
+        );
+        ClientError {
+            client: app.name.clone(),
+            first_us: second * SECOND_US,
+            count,
+            is_retry: false,
+            counted: Counted::Errors,
+            name: error.clone(),
+            what,
+            message: Masked::default(),
+        }
+    };
+    sums.into_iter().map(error).collect()
+}
+
+fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
+    let name = broker_code(&key.kind, key.code)
+        .map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
+    let records = counted(sum.count as usize, "record");
+    let group = &key.group;
+    let (unit, what) = match key.outcome.as_str() {
+        // One event can stand for several batches.
+        _ if key.is_retry() => (
+            Counted::Errors,
+            format!(
+                "`{group}` retried at least {} after {name}",
+                counted(sum.count as usize, "time")
+            ),
+        ),
+        "failed" => (
+            Counted::FailedRecords,
+            format!("{records} of `{group}` failed with {name}"),
+        ),
+        _ => (
+            Counted::IndeterminateRecords,
+            format!("{records} of `{group}` became indeterminate with {name}"),
+        ),
+    };
+    let message = if key.is_retry() {
+        Masked::default()
+    } else {
+        one_line(sum.message(key))
+    };
+    ClientError {
+        client: group.clone(),
+        first_us: sum.first_us,
+        count: sum.count,
+        is_retry: key.is_retry(),
+        counted: unit,
+        name,
+        what,
+        message,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chaos_common::ids::{BrokerId, PartitionIndex, ProducerIndex};
+    use chaos_recording::event::Event;
+    use chaos_recording::sample::Sample;
+
+    fn failed(
+        sample: Sample,
+        second: i64,
+        (outcome, kind, code, text): (&str, &str, Option<i16>, &str),
+        count: u64,
+    ) -> Sample {
+        let [group, outcome, kind, text] = ["g", outcome, kind, text].map(str::to_owned);
+        let first_us = second * SECOND_US;
+        let last_us = second * SECOND_US;
+        sample.at(
+            second * 1_000,
+            Event::RecordErrors {
+                group,
+                outcome,
+                kind,
+                code,
+                text,
+                count,
+                first_us,
+                last_us,
+            },
+        )
+    }
+
+    fn retried(sample: Sample, second: i64, code: i16) -> Sample {
+        let group = "g".to_owned();
+        let topic = "t".into();
+        let producer = ProducerIndex(0);
+        let partition = PartitionIndex(0);
+        sample.at(
+            second * 1_000,
+            Event::BatchError {
+                group,
+                producer,
+                topic,
+                partition,
+                node: BrokerId(1),
+                code,
+                retried: true,
+                records: 1,
+            },
+        )
+    }
+
+    fn errors(sample: &Sample) -> Option<String> {
+        Analysis::of_sample(sample)
+            .main_error(i64::MIN..i64::MAX)
+            .sentence(&[])
+    }
+
+    #[test]
+    fn the_earliest_error_leads_and_the_most_frequent_ones_follow() {
+        let sample = failed(
+            Sample::new(&[("g", 1)]),
+            2,
+            ("failed", "MessageSizeTooLarge", Some(10), "Too\nlarge."),
+            1,
+        );
+        let sample = failed(sample, 3, ("failed", "Rare", None, ""), 2);
+        let sample = failed(sample, 4, ("failed", "QueueFull", Some(-184), ""), 30);
+        let sample = failed(sample, 5, ("late_failed", "Late", None, ""), 9_000);
+        let sample = failed(
+            sample,
+            9,
+            ("indeterminate", "KafkaException", None, "Closed"),
+            5_000,
+        );
+        let expected = "1 record of `g` failed with MESSAGE_TOO_LARGE, first at 2.0 s: \"Too \
+                        large\"; 30 records of `g` failed with QueueFull, first at 4.0 s; 5,000 \
+                        records of `g` became indeterminate with KafkaException, first at 9.0 s: \
+                        \"Closed\"; and 1 more kind of error";
+        assert_eq!(errors(&sample).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_retried_error_counts_only_if_it_lasts_until_records_fail() {
+        let sample = [(1, 6), (20, 19), (29, 19)]
+            .into_iter()
+            .fold(Sample::new(&[("g", 1)]), |sample, (at, code)| {
+                retried(sample, at, code)
+            });
+        assert_eq!(errors(&sample), None);
+        let expected = "`g` retried at least 2 times after NOT_ENOUGH_REPLICAS, first at 20.0 s; \
+                        7 records of `g` failed with TimeoutException, first at 30.0 s";
+        assert_eq!(
+            errors(&failed(
+                sample,
+                30,
+                ("failed", "TimeoutException", None, ""),
+                7
+            ))
+            .unwrap(),
+            expected
+        );
+    }
+
+    #[test]
+    fn the_errors_of_a_consumer_count_if_it_reads_nothing_after_them() {
+        let stops_at = |end: i64| {
+            errors(&Sample::new(&[]).consumer("reader", 0, 10, |second| {
+                second.records = u64::from(second.second < end);
+                if (5..7).contains(&second.second) {
+                    second.errors.insert("29".to_owned(), 3);
+                }
+            }))
+        };
+        assert_eq!(stops_at(10), None);
+        assert_eq!(
+            stops_at(5).unwrap(),
+            "`reader` had 6 TOPIC_AUTHORIZATION_FAILED errors, first at 5.0 s"
+        );
+    }
+}

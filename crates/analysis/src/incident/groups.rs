@@ -1,0 +1,253 @@
+//! The impact of each episode on each consumer group.
+
+use super::advice::{Case, Proven};
+use super::attribution::Attribution;
+use super::damage::model::DamageCause;
+use super::damage::skips;
+use super::model::GroupImpact;
+use crate::Analysis;
+use crate::explanation::model::{Parts, cause_ms, stated_ms};
+use crate::explanation::phrases::{clause, span};
+use crate::groups::model::{
+    ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms,
+};
+use chaos_causes::Cause;
+use chaos_common::clock::SECOND_US;
+use chaos_common::digits::{counted, grouped, seconds};
+use chaos_common::ordering::Order;
+use chaos_model::GroupSpec;
+use chaos_recording::steps::InternalTopic;
+
+/// Longer than the default session timeout of a member.
+const SETTLES_US: i64 = 60 * SECOND_US;
+
+/// The affected groups, longest pause first. With `episode` as `None`, the impacts that no step
+/// explains.
+pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
+    let Attribution {
+        episodes, windows, ..
+    } = analysis.attribution();
+    let belongs_to = |at: usize, source: Source| {
+        let is_recent = episodes[at]
+            .end_us
+            .is_none_or(|end_us| source.at_us <= end_us + SETTLES_US);
+        is_recent
+            && episodes[at]
+                .windows
+                .iter()
+                .any(|window| Some(windows[*window].step) == source.step)
+    };
+    let keep = |source| {
+        episode.map_or_else(
+            || !(0..episodes.len()).any(|at| belongs_to(at, source)),
+            |at| belongs_to(at, source),
+        )
+    };
+    let target = episode
+        .and_then(|at| episodes[at].first.subject.members())
+        .map(|(group, _)| group);
+    let affected = |group: &ConsumerGroup| {
+        let impact = impact(analysis, group, &keep);
+        (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
+    };
+    let measured = analysis
+        .consumer_groups()
+        .iter()
+        .filter(|group| !group.history.lacks_fetches);
+    let mut impacts: Vec<GroupImpact> = measured.filter_map(affected).collect();
+    impacts.order_by_key(|impact| -impact.totals.longest_pause_ms);
+    impacts
+}
+
+fn impact(
+    analysis: &Analysis,
+    group: &ConsumerGroup,
+    keep: &dyn Fn(Source) -> bool,
+) -> GroupImpact {
+    let history = &group.history;
+    let spec = analysis.settings.consumer_group(&group.name);
+    let totals = history.totals(keep);
+    let pauses = kept(&history.pauses, keep);
+    let rebalances = kept(&history.rebalances, keep);
+    let longest = pauses
+        .iter()
+        .copied()
+        .max_by_key(|pause| length_ms(&pause.during));
+    let skip = skips::by_cause(analysis, group, keep)
+        .into_iter()
+        .max_by_key(|skip| skip.records)
+        .map(|skip| skip.cause);
+    let cause = match longest {
+        Some(pause) => pause.proof.reason.cause,
+        None if skip == Some(DamageCause::CommittedBeforeProcessing) => {
+            Cause::CommittedBeforeProcessing
+        }
+        None if skip == Some(DamageCause::OffsetReset) => Cause::OffsetReset,
+        None if totals.skipped > Some(0) => Cause::Unknown,
+        None if rebalances.is_empty() => Cause::None,
+        None => Cause::Rebalance,
+    };
+    let periods = || {
+        pauses
+            .iter()
+            .map(|pause| &pause.during)
+            .chain(rebalances.iter().map(|rebalance| &rebalance.during))
+    };
+    let end_us = periods().map(|during| during.end).max();
+    let total_partitions = history
+        .partitions_at(end_us.unwrap_or(i64::MAX))
+        .max(totals.paused_partitions);
+    let commits = spec
+        .zip(longest)
+        .and_then(|(spec, pause)| costly_commits(history, spec, pause));
+    let mut proofs = Vec::from_iter(skip.map(Proven::Damage));
+    // If commits took most of the pause, its cause gets no advice: more members would wait for the
+    // same commits.
+    if let Some(pause) = longest
+        && commits.is_none()
+    {
+        proofs.push(Proven::Pause(pause.proof.reason.cause));
+    }
+    if rebalances
+        .iter()
+        .any(|rebalance| rebalance.trigger == Trigger::PollTimeout)
+    {
+        proofs.push(Proven::Pause(Cause::MaxPollInterval));
+    }
+    if totals.reprocessed > Some(0) {
+        proofs.push(Proven::Reprocessed);
+    }
+    let (mut explanation, mut parts) = explanation(analysis, &group.name, longest, &totals);
+    if let Some(text) = commits {
+        explanation += &parts.remark(text);
+    }
+    if let Some(pause) =
+        longest.filter(|pause| pause.proof.reason.cause == Cause::CoordinatorUnavailable)
+    {
+        let periods = analysis.layers.coordinator_blocks(
+            InternalTopic::Offsets,
+            &group.group_id,
+            &analysis.settings,
+        );
+        if let Some((_, reason)) = periods
+            .iter()
+            .find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end)))
+        {
+            let clause = clause(*reason, &group.name);
+            if let Some(clause) = &clause {
+                explanation += &format!(" During the pause, {clause}.");
+            }
+            parts.cause = parts
+                .cause
+                .zip(clause)
+                .map(|(waited, why)| format!("{waited}; {why}"));
+            proofs.push(Proven::OffsetsReplicas);
+        }
+    }
+    let case = Case {
+        during_us: longest.map_or(0..0, |pause| pause.during.clone()),
+        cause_ms: longest.map_or(0, |pause| {
+            cause_ms(&pause.breakdown, pause.proof.reason.cause)
+        }),
+        has_resumed: longest.is_none_or(|pause| pause.resumed),
+        group: Some((&totals, total_partitions)),
+        ..Case::new(analysis, &group.name, proofs)
+    };
+    let advice = case.advice();
+    GroupImpact {
+        name: group.name.clone(),
+        cause,
+        partition: longest.map(|pause| pause.partition.to_string()),
+        total_partitions,
+        breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
+        explanation,
+        parts,
+        advice,
+        during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
+        is_of_app: group.is_app,
+        totals,
+    }
+}
+
+/// A sentence, if busy members spent more of a pause in commits than on records.
+fn costly_commits(history: &History, spec: &GroupSpec, pause: &PartitionPause) -> Option<String> {
+    let samples = kept(&history.samples, &|source| {
+        pause.during.contains(&source.at_us)
+    });
+    let commit_us: u64 = samples.iter().filter_map(|sample| sample.commit_us).sum();
+    let commits: u64 = samples
+        .iter()
+        .map(|sample| sample.commits + sample.commit_failures)
+        .sum();
+    let processed: u64 = samples.iter().map(|sample| sample.processed).sum();
+    let mean = span(commit_us.checked_div(commits)?.cast_signed());
+    let is_costly = u128::from(commit_us) > spec.process.as_micros() * u128::from(processed)
+        && 2 * commit_us.cast_signed() > pause.during.end - pause.during.start;
+    (pause.proof.reason.cause == Cause::SlowProcessing && is_costly).then(|| {
+        let commits = counted(commits as usize, "commit");
+        let records = counted(processed as usize, "record");
+        format!(
+            "during the pause, its members waited for {commits} of {mean} on average, for \
+             {records}"
+        )
+    })
+}
+
+fn explanation(
+    analysis: &Analysis,
+    group: &str,
+    longest: Option<&PartitionPause>,
+    totals: &GroupTotals,
+) -> (String, Parts) {
+    let mut parts = Parts::default();
+    let mut text = longest.map_or(
+        format!("No partition of `{group}` paused for longer than the threshold."),
+        |pause| {
+            let length_ms = if pause.proof.reason.is_blank() {
+                length_ms(&pause.during)
+            } else {
+                stated_ms(&pause.breakdown, &[pause.proof.reason.cause])
+            };
+            let (ending, cause_parts) =
+                analysis
+                    .signals
+                    .evidence(group)
+                    .sentence(&pause.proof, group, &pause.during);
+            let noun = if analysis.apps.process(group).is_some() {
+                "application"
+            } else {
+                "consumer group"
+            };
+            parts = Parts {
+                effect: format!(
+                    "the {noun} `{group}` did not process {} for",
+                    pause.partition
+                ),
+                ..cause_parts
+            };
+            format!("{} {} s{ending}", parts.effect, seconds(length_ms * 1_000))
+        },
+    );
+    if totals.rebalances > 0 {
+        text += &format!(
+            " Rebalances: {} (partitions revoked: {}, moved: {}).",
+            totals.rebalances, totals.revoked, totals.moved
+        );
+    }
+    for (name, count) in [
+        ("Skipped", totals.skipped),
+        ("Reprocessed", totals.reprocessed),
+    ] {
+        if let Some(count @ 1..) = count {
+            text += &format!(" {name} records: {}.", grouped(count));
+        }
+    }
+    match totals.catch_up_ms {
+        None => text += &parts.remark("the group never caught up".to_owned()),
+        Some(ms @ 1_000..) => {
+            text += &parts.remark(format!("catching up took {} s", seconds(ms * 1_000)));
+        }
+        Some(_) => {}
+    }
+    (text, parts)
+}

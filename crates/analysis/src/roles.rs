@@ -1,0 +1,139 @@
+//! Names nodes by their role in text for people: `broker 3`, `controller 4`. A node that has both
+//! roles is a broker.
+
+use std::collections::BTreeSet;
+
+use super::Analysis;
+use chaos_common::digits::joined;
+use chaos_common::ordering::CollectTree;
+
+#[derive(Clone, Debug, Default)]
+pub struct Roles {
+    /// The nodes that are not brokers.
+    pub controllers: BTreeSet<i32>,
+    pub(crate) uses_zookeeper: bool,
+}
+
+impl Roles {
+    /// What a node that is not a broker is called.
+    pub fn controller_noun(&self) -> &'static str {
+        if self.uses_zookeeper {
+            "ZooKeeper server"
+        } else {
+            "controller"
+        }
+    }
+
+    fn noun(&self, node: i32) -> &'static str {
+        if self.controllers.contains(&node) {
+            self.controller_noun()
+        } else {
+            "broker"
+        }
+    }
+
+    /// `broker 3`.
+    pub fn name(&self, node: i32) -> String {
+        format!("{} {node}", self.noun(node))
+    }
+
+    /// `broker 3`, `brokers 1, 2`, or `broker 2, controller 4` if their roles differ.
+    pub(crate) fn names(&self, nodes: &[i32]) -> String {
+        if let [first, _, ..] = nodes
+            && nodes
+                .iter()
+                .all(|node| self.noun(*node) == self.noun(*first))
+        {
+            return format!("{}s {}", self.noun(*first), joined(nodes, ", "));
+        }
+        joined(nodes.iter().map(|node| self.name(*node)), ", ")
+    }
+
+    /// A step with the nodes that its target resolved to: `kill broker 2`, `kill controller (broker
+    /// 3)`, `link broker 2 -> controller 4 black-hole`.
+    pub fn step_label(&self, action: &str, target: &str, nodes: &[i32]) -> String {
+        if nodes.is_empty() {
+            return format!("{action} {target}").trim_end().to_owned();
+        }
+        let after_ids = |separator: &str| {
+            let rest = target.strip_prefix(&joined(nodes, separator))?;
+            (!rest.starts_with(|next: char| next.is_ascii_digit())).then_some(rest)
+        };
+        if let Some(rest) = after_ids(", ") {
+            return format!("{action} {}{rest}", self.names(nodes));
+        }
+        if let Some(rest) = after_ids(" -> ") {
+            let ends = joined(nodes.iter().map(|node| self.name(*node)), " -> ");
+            return format!("{action} {ends}{rest}");
+        }
+        format!("{action} {target} ({})", self.names(nodes))
+    }
+}
+
+/// A step as part of a sentence: `the kill of broker 3`, or ``the step `limit broker 3` `` for an
+/// action that is no noun.
+pub(super) fn step_phrase(action: &str, subject: &str) -> String {
+    match action {
+        "kill" | "stop" | "start" | "pause" => format!("the {action} of {subject}"),
+        _ => format!("the step `{}`", format!("{action} {subject}").trim_end()),
+    }
+}
+
+impl Analysis {
+    pub fn roles(&self) -> Roles {
+        let plan = self.settings.plan.as_ref();
+        let controllers = match plan.filter(|plan| plan.existing.is_none()) {
+            // The metadata log would miss a broker that is still joining.
+            Some(plan) => {
+                let layout = plan.cluster.layout;
+                let brokers = layout.brokers();
+                let voters = layout.controllers().into_iter();
+                voters
+                    .filter(|node| !brokers.contains(node))
+                    .map(|node| node.0)
+                    .collect_tree()
+            }
+            None => {
+                let targets = self.steps.steps().flat_map(|step| &step.nodes);
+                targets
+                    .filter(|node| self.layers.is_controller_only(**node))
+                    .map(|node| node.0)
+                    .collect_tree()
+            }
+        };
+        Roles {
+            controllers,
+            uses_zookeeper: self.settings.uses_zookeeper(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_names_its_nodes_by_their_role() {
+        let roles = Roles {
+            controllers: BTreeSet::from([4]),
+            uses_zookeeper: false,
+        };
+        let rows: [(&str, &[i32], &str); 9] = [
+            ("2", &[2], "broker 2"),
+            ("4", &[4], "controller 4"),
+            ("2 (grace 30s)", &[2], "broker 2 (grace 30s)"),
+            ("leader-of(t/0)", &[3], "leader-of(t/0) (broker 3)"),
+            ("12", &[1], "12 (broker 1)"),
+            ("1, 2, 3", &[1, 2, 3], "brokers 1, 2, 3"),
+            ("all", &[1, 4], "all (broker 1, controller 4)"),
+            ("2 -> 4 cut", &[2, 4], "broker 2 -> controller 4 cut"),
+            ("orders 3 -> 6", &[], "orders 3 -> 6"),
+        ];
+        for (target, nodes, expected) in rows {
+            assert_eq!(
+                roles.step_label("x", target, nodes),
+                format!("x {expected}")
+            );
+        }
+    }
+}

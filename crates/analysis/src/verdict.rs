@@ -1,0 +1,572 @@
+//! The verdict: applies the [`CHECKS`] to each subject of a run. The [`Class`] of each reason gives
+//! its precedence.
+
+mod apps;
+mod checks;
+pub(super) mod class;
+mod harm;
+mod namespace;
+#[cfg(test)]
+mod tests;
+mod untested;
+
+pub use self::checks::{
+    APP_CRASHED, APP_EXITED, CHECK_FAILED, CLIENT_BUG, DAMAGE_EXCEEDED, FLOW_BROKEN,
+    NAMESPACE_DENIED, NOT_AUDITED, RECORDS_LOST, RECORDS_SKIPPED,
+};
+use self::checks::{CHECKS, Rule};
+pub(crate) use self::checks::{DRAIN_CUT_SHORT, NOT_EXPOSED, RECORDS_FAILED};
+pub use self::class::{Class, ReasonCode, classes};
+use super::Analysis;
+use super::apps::model::App;
+use super::effects::{Command, Flow};
+use super::expect::Expected;
+use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
+use super::groups::model::{ConsumerGroup, TimedFailure};
+use super::metrics::MetricSource;
+use super::outage::OutageReport;
+use super::problems::{Key, Problem};
+use super::workers::Worker;
+use chaos_common::digits::moment_ms;
+use chaos_common::ordering::Order;
+use chaos_recording::effects::CommandKind;
+use chaos_recording::files::millis;
+use chaos_recording::step::StepRecord;
+use chaos_recording::steps::EndCause;
+
+pub(super) struct Evidence<'a> {
+    pub(super) analysis: &'a Analysis,
+    pub(super) findings: &'a Findings,
+    pub(super) outages: &'a OutageReport,
+    pub(super) workers: &'a [Worker],
+    pub(super) apps: &'a [App],
+    pub(super) flows: &'a [Flow],
+    pub(super) commands: &'a [Command],
+    /// Those of [`problems::find`](super::problems::find).
+    pub(super) problems: &'a [Problem],
+}
+
+/// What a check is applied to.
+#[derive(Clone, Copy)]
+enum CheckSubject<'a> {
+    End,
+    Worker(&'a Worker),
+    Measurements,
+    Producers(&'a GroupFinding, Unrecovered),
+    Member(&'a ConsumerGroup, &'a TimedFailure),
+    ConsumerGroup(&'a ConsumerGroup),
+    AppSetup(&'a App),
+    App(&'a App),
+    Rules(&'a App),
+    /// Those of a producer group, a consumer group or an application.
+    Records(&'a str),
+    Audit,
+    Flow(&'a Flow),
+    Command(&'a Command),
+    Step(&'a StepRecord),
+    Expectation(&'a ExpectationFinding, &'a Expected),
+}
+
+/// A group's outages that never ended.
+#[derive(Clone, Copy)]
+struct Unrecovered {
+    pairs: u64,
+    /// A benchmark cut the drain short, and each open outage began after the measured time or was
+    /// throttled.
+    is_cut_short: bool,
+}
+
+/// An entry of `checks` in `run.json`. Its name identifies a JUnit test case and must not change.
+struct Case<'a> {
+    kind: Check,
+    name: String,
+    subjects: Vec<CheckSubject<'a>>,
+}
+
+/// The name of the case whose reasons mean that an application was not tested. Scorecards look it
+/// up.
+pub fn app_setup_case(app: &str) -> String {
+    format!("`{app}` used the cluster")
+}
+
+/// Whether the audit is all that a run with these reason codes lacks. Its other measurements can
+/// then be compared.
+pub fn lacks_only_audit<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> bool {
+    codes.len() > 0 && codes.all(|code| code == NOT_AUDITED.name)
+}
+
+fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
+    let Evidence {
+        analysis,
+        findings,
+        workers,
+        apps,
+        flows,
+        commands,
+        ..
+    } = *evidence;
+    let mut cases = Vec::new();
+    let mut add = |kind, name, subjects| {
+        cases.push(Case {
+            kind,
+            name,
+            subjects,
+        });
+    };
+    add(
+        Check::End,
+        "the run came to its end".to_owned(),
+        vec![CheckSubject::End],
+    );
+    let processes = || apps.iter().filter(|app| app.is_process());
+    let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
+    // Nothing else was measured.
+    if analysis
+        .ending
+        .early()
+        .is_some_and(|(cause, _)| *cause == EndCause::AppStart)
+    {
+        for app in processes().filter(|app| app.has_crashed()) {
+            add(
+                Check::Recovery,
+                did_not_crash(app),
+                vec![CheckSubject::App(app)],
+            );
+        }
+        return cases;
+    }
+    if !workers.is_empty() {
+        add(
+            Check::Trust,
+            "every worker finished on time".to_owned(),
+            workers.iter().map(CheckSubject::Worker).collect(),
+        );
+    }
+    add(
+        Check::Trust,
+        "the figures can be trusted".to_owned(),
+        vec![CheckSubject::Measurements],
+    );
+    for group in &findings.groups {
+        let subject = CheckSubject::Producers(group, evidence.unrecovered(group));
+        add(
+            Check::Recovery,
+            format!("no hang in group `{}` but what the plan allows", group.name),
+            vec![subject],
+        );
+    }
+    let groups = || {
+        analysis
+            .consumer_groups()
+            .iter()
+            .filter(|group| !group.is_app)
+    };
+    for group in groups() {
+        let failures = group
+            .failures
+            .iter()
+            .map(|failure| CheckSubject::Member(group, failure));
+        add(
+            Check::Trust,
+            format!("no member of `{}` failed", group.name),
+            failures.collect(),
+        );
+        add(
+            Check::Recovery,
+            format!("consumer group `{}` resumed", group.name),
+            vec![CheckSubject::ConsumerGroup(group)],
+        );
+    }
+    for app in processes() {
+        add(
+            Check::Trust,
+            app_setup_case(&app.name),
+            vec![CheckSubject::AppSetup(app)],
+        );
+        add(
+            Check::Recovery,
+            did_not_crash(app),
+            vec![CheckSubject::App(app)],
+        );
+        if !app.rules.is_empty() {
+            add(
+                Check::Step,
+                format!("every rule of `{}` fired", app.name),
+                vec![CheckSubject::Rules(app)],
+            );
+        }
+    }
+    for name in findings.clients() {
+        let case = if analysis.settings.is_strict() {
+            format!("no lost or skipped record and no client bug was found in `{name}`")
+        } else {
+            format!("no harm to the records of `{name}` but what the plan allows")
+        };
+        add(Check::Expect, case, vec![CheckSubject::Records(name)]);
+    }
+    if findings.audit.is_some() {
+        add(
+            Check::Expect,
+            "no corrupt record but what the plan allows".to_owned(),
+            vec![CheckSubject::Audit],
+        );
+    }
+    for flow in flows {
+        add(
+            Check::Expect,
+            format!("flow `{}` kept its guarantee", flow.name),
+            vec![CheckSubject::Flow(flow)],
+        );
+    }
+    for command in commands {
+        add(
+            Check::Expect,
+            format!(
+                "{} `{}` succeeded",
+                command.result.kind.label(),
+                command.result.name
+            ),
+            vec![CheckSubject::Command(command)],
+        );
+    }
+    for step in analysis.steps.steps() {
+        // CI systems track a test case by its name, so this one keeps the stored number.
+        let name = format!("step {} `{} {}`", step.step, step.action, step.target);
+        add(Check::Step, name, vec![CheckSubject::Step(step)]);
+    }
+    for (expectation, expected) in findings.expectations.iter().zip(&analysis.expected) {
+        add(
+            Check::Expect,
+            expectation.text.clone(),
+            vec![CheckSubject::Expectation(expectation, expected)],
+        );
+    }
+    cases
+}
+
+/// By its time, because the stored number also counts the parts of earlier steps.
+fn step_name(step: &StepRecord) -> String {
+    let at = moment_ms(millis(step.requested_us));
+    format!("the step `{} {}` at {at}", step.action, step.target)
+}
+
+impl CheckSubject<'_> {
+    fn has(self, problem: &Problem) -> bool {
+        match (self, &problem.key) {
+            (Self::Records(name), Key::Records(_, client) | Key::Bug(client, _)) => name == client,
+            (Self::Flow(flow), Key::Flow(name, _)) => flow.name == *name,
+            (Self::App(app), Key::Crash(name)) => app.name == *name,
+            _ => false,
+        }
+    }
+
+    /// The position of the largest problem that an unmet expectation limits.
+    fn limited_problem(self, evidence: &Evidence<'_>) -> Option<usize> {
+        let Self::Expectation(finding, expected) = self else {
+            return None;
+        };
+        if finding.met != Some(false) || !expected.is_upper_bound() {
+            return None;
+        }
+        let is_limited = |problem: &Problem| {
+            let Some(metric) = problem
+                .key
+                .metric()
+                .filter(|metric| expected.is_on(*metric))
+            else {
+                return false;
+            };
+            match expected.group() {
+                Some(group) => problem.concerns(group),
+                None => problem
+                    .clients
+                    .iter()
+                    .all(|client| evidence.is_in_total(metric, client)),
+            }
+        };
+        let limited = evidence
+            .problems
+            .iter()
+            .enumerate()
+            .filter(|(_, problem)| is_limited(problem));
+        limited
+            .max_by_key(|(_, problem)| problem.proven_records())
+            .map(|(position, _)| position)
+    }
+
+    fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
+        let name = match self {
+            Self::Producers(group, _) => Some(group.name.as_str()),
+            Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
+            Self::Records(name) => Some(name),
+            Self::ConsumerGroup(group) => Some(group.name.as_str()),
+            Self::Flow(flow) => return flow.apps.clone(),
+            // The failure of a helper is not that of an application.
+            Self::Command(command) if command.result.kind == CommandKind::Helper => None,
+            Self::Command(_) => {
+                return evidence
+                    .apps
+                    .iter()
+                    .filter(|app| app.is_process())
+                    .map(|app| app.name.clone())
+                    .collect();
+            }
+            Self::Expectation(finding, expected)
+                if expected.group().is_none() && finding.met == Some(false) =>
+            {
+                let measured = MetricSource::of(evidence.analysis, evidence.findings);
+                return evidence
+                    .apps
+                    .iter()
+                    .map(|app| app.name.clone())
+                    .filter(|name| expected.is_exceeded_by(name, &measured))
+                    .collect();
+            }
+            Self::Expectation(_, expected) => expected.group(),
+            Self::End
+            | Self::Worker(_)
+            | Self::Measurements
+            | Self::Audit
+            | Self::Member(..)
+            | Self::Step(_) => None,
+        };
+        Vec::from_iter(name.map(str::to_owned))
+    }
+}
+
+impl Case<'_> {
+    fn reasons(&self, number: usize, evidence: &Evidence<'_>) -> Vec<Reason> {
+        let mut all = Vec::new();
+        for subject in &self.subjects {
+            let mut reasons = Vec::new();
+            let is_about_damage = matches!(
+                subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage()
+            );
+            for &(name, class, rule) in CHECKS {
+                let class = if class == Class::NotMet && is_about_damage {
+                    Class::Damage
+                } else {
+                    class
+                };
+                let mut found = Vec::new();
+                if let Rule::Problem(judge) = rule {
+                    for (position, problem) in evidence
+                        .problems
+                        .iter()
+                        .enumerate()
+                        .filter(|(_, problem)| subject.has(problem))
+                    {
+                        found.extend(
+                            judge(evidence, problem)
+                                .into_iter()
+                                .map(|text| (text, Some(position))),
+                        );
+                    }
+                } else {
+                    found.extend(
+                        rule.apply(evidence, *subject)
+                            .into_iter()
+                            .map(|text| (text, subject.limited_problem(evidence))),
+                    );
+                }
+                for (text, problem) in found {
+                    let code = ReasonCode { name, class };
+                    let clients = subject.clients(evidence);
+                    reasons.push(Reason {
+                        code,
+                        text,
+                        clients,
+                        problem,
+                        check: self.name.clone(),
+                        cases: vec![number],
+                    });
+                }
+            }
+            all.extend(namespace::excuse(reasons, *subject, evidence));
+        }
+        all
+    }
+
+    /// Whether it is the case of a client's records, and a flow or an expectation has found them
+    /// harmed.
+    fn shares(&self, reason: &Reason, evidence: &Evidence<'_>) -> bool {
+        let ([CheckSubject::Records(client)], Some(position)) =
+            (&self.subjects[..], reason.problem)
+        else {
+            return false;
+        };
+        let problem = &evidence.problems[position];
+        problem.records.is_some() && problem.concerns(client)
+    }
+
+    fn finding(&self, mut reasons: Vec<Reason>) -> CheckFinding {
+        let mut verdict = apply_precedence(&mut reasons);
+        let mut reasons = Vec::from_iter(reasons.into_iter().map(|reason| reason.text));
+        // The crash or hang that kept a flow from its inputs is the reason of another case.
+        if let [CheckSubject::Flow(flow)] = self.subjects[..]
+            && verdict == Verdict::Pass
+            && flow.verdict == Verdict::Unknown
+        {
+            verdict = Verdict::Unknown;
+            reasons.push(flow.summary.clone());
+        }
+        CheckFinding {
+            check: self.kind,
+            for_ms: self.duration_ms(),
+            name: self.name.clone(),
+            verdict,
+            reasons,
+            problems: Vec::new(),
+        }
+    }
+
+    fn duration_ms(&self) -> Option<i64> {
+        let [CheckSubject::Step(step)] = self.subjects[..] else {
+            return None;
+        };
+        step.observed_us
+            .max(step.acknowledged_us)
+            .map(|ended_us| millis(ended_us - step.requested_us))
+    }
+}
+
+/// A reason why a verdict is not PASS.
+#[derive(Clone)]
+pub(super) struct Reason {
+    pub(super) code: ReasonCode,
+    pub(super) text: String,
+    pub(super) clients: Vec<String>,
+    /// The position in [`Evidence::problems`] of the problem that it judges.
+    pub(super) problem: Option<usize>,
+    /// The name of the case that found it.
+    pub(super) check: String,
+    /// The positions in [`Decision::checks`] of the cases that have it.
+    pub(super) cases: Vec<usize>,
+}
+
+impl Reason {
+    fn concerns(&self, client: &str) -> bool {
+        self.code.class.invalidates_run()
+            || self.clients.iter().any(|concerned| concerned == client)
+    }
+}
+
+/// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the
+/// first.
+fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
+    let doubts = Vec::from_iter(
+        reasons
+            .iter()
+            .filter(|reason| reason.code.class.invalidates())
+            .cloned(),
+    );
+    reasons.order_by_key(|reason| {
+        let applies = |doubt: &&Reason| {
+            doubt.code.class.invalidates_run()
+                || reason.clients.iter().any(|client| doubt.concerns(client))
+        };
+        reason.code.class.rank(&Vec::from_iter(
+            doubts.iter().filter(applies).map(|doubt| doubt.code.class),
+        ))
+    });
+    reasons
+        .first()
+        .map_or(Verdict::Pass, |reason| reason.code.class.verdict())
+}
+
+pub(super) struct Judgement {
+    pub(super) verdict: Verdict,
+    /// The most severe first.
+    pub(super) reasons: Vec<Reason>,
+}
+
+impl Judgement {
+    fn of(mut reasons: Vec<Reason>) -> Self {
+        Self {
+            verdict: apply_precedence(&mut reasons),
+            reasons,
+        }
+    }
+
+    pub(super) fn codes_and_texts(&self) -> (Vec<ReasonCode>, Vec<String>) {
+        self.reasons
+            .iter()
+            .map(|reason| (reason.code, reason.text.clone()))
+            .unzip()
+    }
+}
+
+pub(super) struct Decision {
+    pub(super) of_run: Judgement,
+    /// In the order of [`Evidence::apps`].
+    pub(super) of_apps: Vec<Judgement>,
+    pub(super) checks: Vec<CheckFinding>,
+}
+
+pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
+    let cases = cases(evidence);
+    let mut all = Vec::new();
+    for (number, case) in cases.iter().enumerate() {
+        all.extend(case.reasons(number, evidence));
+    }
+    let mut all = namespace::without_repetitions(all);
+    let mut checks = Vec::new();
+    for (number, case) in cases.iter().enumerate() {
+        for reason in &mut all {
+            if !reason.cases.contains(&number) && case.shares(reason, evidence) {
+                reason.cases.push(number);
+            }
+        }
+        checks.push(
+            case.finding(
+                all.iter()
+                    .filter(|reason| reason.cases.contains(&number))
+                    .cloned()
+                    .collect(),
+            ),
+        );
+    }
+    let of_apps = evidence
+        .apps
+        .iter()
+        .map(|app| of_app(evidence, &app.name, &all))
+        .collect();
+    Decision {
+        of_run: Judgement::of(all),
+        of_apps,
+        checks,
+    }
+}
+
+/// An application is measured on the wire, so a late generator does not affect it. It cannot pass
+/// if a step failed or the run ended early, because it was not exposed to the whole plan.
+fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
+    let mut judgement = Judgement::of(
+        all.iter()
+            .filter(|reason| reason.concerns(name))
+            .cloned()
+            .collect(),
+    );
+    let is_cut_short =
+        evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
+    if let Some(why) = apps::not_exposed(evidence)
+        && (judgement.verdict == Verdict::Pass
+            || (is_cut_short && judgement.verdict != Verdict::Fail))
+    {
+        judgement.verdict = Verdict::Unknown;
+        let text = format!("`{name}` was not exposed to the whole plan: {why}");
+        let clients = vec![name.to_owned()];
+        judgement.reasons.insert(
+            0,
+            Reason {
+                code: NOT_EXPOSED,
+                text,
+                clients,
+                problem: None,
+                check: String::new(),
+                cases: Vec::new(),
+            },
+        );
+    }
+    judgement
+}

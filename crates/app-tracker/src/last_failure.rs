@@ -1,0 +1,68 @@
+//! An instance's last failure on the wire, and what it attempted after that. Pure.
+
+use std::collections::BTreeMap;
+
+use super::timing::RESOLUTION;
+use chaos_common::clock::Moment;
+use chaos_common::ids::BrokerId;
+use chaos_recording::apps::{Failure, LastFailure};
+
+/// The instance is `None` for a lookup, which any of them may have made.
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    /// The last request, connection or lookup.
+    last: BTreeMap<Option<u32>, Moment>,
+    failures: BTreeMap<Option<u32>, (Moment, BrokerId, Failure)>,
+    /// Until then, attempts may have gone to an address at which the proxy did not listen.
+    pub(super) unseen_until: Moment,
+}
+
+fn concerns(instance: Option<u32>, other: Option<u32>) -> bool {
+    instance
+        .zip(other)
+        .is_none_or(|(instance, other)| instance == other)
+}
+
+impl Attempts {
+    pub(super) fn attempted(&mut self, at: Moment, instance: Option<u32>) {
+        self.last.insert(instance, at);
+    }
+
+    pub(super) fn failed(
+        &mut self,
+        at: Moment,
+        instance: Option<u32>,
+        node: BrokerId,
+        failure: Failure,
+    ) {
+        self.failures.insert(instance, (at, node, failure));
+    }
+
+    /// The last failure, unless it was before `from`.
+    pub(super) fn last_failure(
+        &self,
+        instance: Option<u32>,
+        from: Moment,
+        now: Moment,
+    ) -> Option<LastFailure> {
+        let failures = self
+            .failures
+            .iter()
+            .filter(|(other, (at, ..))| concerns(instance, **other) && *at >= from);
+        let (at, node, failure) = failures.map(|(_, last)| last).max_by_key(|(at, ..)| *at)?;
+        let attempts = self
+            .last
+            .iter()
+            .filter(|(other, _)| concerns(instance, **other));
+        let silent_since = attempts.map(|(_, at)| *at).fold(*at, Moment::max);
+        // A client that is closing says goodbye first.
+        let is_silent = silent_since.since(*at) <= RESOLUTION && self.unseen_until < *at;
+        let silent_us = is_silent.then(|| now.micros_from(silent_since));
+        Some(LastFailure {
+            failure: failure.clone(),
+            node: *node,
+            ago_us: now.micros_from(*at),
+            silent_us,
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! `report.html`: a run as one self-contained page with text, tables and charts.
+//!
+//! ```text
+//! RunStarted, Findings, SeriesFinding, ErrorLedger -> sections (static HTML) \
+//!                                                  -> data (JSON)             > frame -> the page
+//!                             assets (CSS, JavaScript, embedded) -----------> /
+//! ```
+//!
+//! The output is deterministic and bounded in size. Every name from the plan or the cluster is
+//! escaped, and a Content-Security-Policy allows only the embedded scripts. The scripts in
+//! `assets/` draw the charts. The comparison report (`compare::html`) uses the same frame, tables
+//! and assets.
+
+pub(super) mod about;
+pub(super) mod apps;
+pub(crate) mod assets;
+pub(crate) mod bars;
+pub(crate) mod chart;
+pub(super) mod consumer_groups;
+mod data;
+pub(crate) mod frame;
+pub(crate) mod head;
+pub(super) mod incidents;
+pub(crate) mod inline_code;
+pub(super) mod layers;
+pub(super) mod load_test;
+pub(super) mod overview;
+pub(super) mod plot;
+pub(super) mod problems;
+pub(super) mod sections;
+pub(super) mod steps;
+pub(crate) mod summary;
+pub(crate) mod table;
+mod time_chart;
+
+#[cfg(test)]
+pub(super) mod tests;
+
+use self::assets::RUN_SCRIPTS;
+use self::frame::{HtmlPage, document};
+use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
+use crate::headline::Headline;
+use chaos_analysis::findings::Findings;
+use chaos_analysis::incident::model::Incident;
+use chaos_analysis::series::charts::SeriesFinding;
+use chaos_recording::error_sums::ErrorLedger;
+use chaos_recording::event::RunStarted;
+
+/// Name of the page in a run's folder.
+pub const REPORT: &str = "report.html";
+
+/// The input of the page.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Content<'a> {
+    /// The run's first event.
+    pub(crate) run: &'a RunStarted,
+    /// The results of the analysis.
+    pub(crate) findings: &'a Findings,
+    /// Metrics over time.
+    pub(crate) series: &'a SeriesFinding,
+    /// Record and batch errors.
+    pub(crate) errors: &'a ErrorLedger,
+}
+
+/// The whole page.
+pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
+    let Content { run, findings, .. } = content;
+    let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
+    let input = Input {
+        content,
+        problems: &findings.problems,
+        headline: &Headline::of(findings),
+        incidents: &rows,
+    };
+    let page = HtmlPage {
+        title: format!("{}: {}", run.plan, findings.verdict.word()),
+        version: head::version(run, "chaos"),
+        header: head::header(input),
+        sections: sections::chapters(&CHAPTERS[..FIRST_COLLAPSED], input),
+        collapsed: sections::chapters(&CHAPTERS[FIRST_COLLAPSED..], input),
+        footer: head::footer(run),
+        data: &data::json(content)?,
+        scripts: RUN_SCRIPTS,
+    };
+    Ok(document(page))
+}

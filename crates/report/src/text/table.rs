@@ -1,0 +1,256 @@
+//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted,
+//! and long cells wrap.
+
+use std::borrow::Cow;
+
+use console::{Alignment, measure_text_width, pad_str};
+
+use super::format::wrapped_strictly;
+use super::style::Style;
+
+/// The default maximum line width.
+pub const WIDTH: usize = 120;
+
+const INDENT: &str = "  ";
+const GAP: usize = 2;
+const COLUMN_WIDTH_MIN: usize = 12;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Align {
+    /// For text.
+    Left,
+    /// For numbers.
+    Right,
+}
+
+#[derive(Debug)]
+pub(crate) struct Titled {
+    pub(crate) title: &'static str,
+    pub(crate) table: Table,
+    pub(crate) notes: Vec<String>,
+}
+
+impl Titled {
+    pub(crate) fn new(title: &'static str, table: Table) -> Self {
+        Self {
+            title,
+            table,
+            notes: Vec::new(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Table {
+    columns: Vec<(Cow<'static, str>, Align)>,
+    rows: Vec<Vec<String>>,
+    width: usize,
+}
+
+impl Table {
+    /// A column whose title begins with `<` is left-aligned; the others are right-aligned.
+    pub fn new(titles: &[&'static str]) -> Self {
+        let column = |title: &&'static str| match title.strip_prefix('<') {
+            Some(title) => (Cow::Borrowed(title), Align::Left),
+            None => (Cow::Borrowed(*title), Align::Right),
+        };
+        Self {
+            columns: titles.iter().map(column).collect(),
+            rows: Vec::new(),
+            width: WIDTH,
+        }
+    }
+
+    pub fn within(self, width: usize) -> Self {
+        Self { width, ..self }
+    }
+
+    /// Adds a right-aligned column with a computed title. Add all columns before the first row.
+    pub(crate) fn column(&mut self, title: String) {
+        self.columns.push((Cow::Owned(title), Align::Right));
+    }
+
+    /// The same, aligned to the left.
+    pub(crate) fn text_column(&mut self, title: String) {
+        self.columns.push((Cow::Owned(title), Align::Left));
+    }
+
+    /// Adds a row; missing cells are empty.
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+        let mut row: Vec<String> = cells.into_iter().collect();
+        row.resize(self.columns.len(), String::new());
+        self.rows.push(row);
+    }
+
+    /// Removes the matching rows and returns their number, unless they are fewer than `min`, or
+    /// all.
+    pub(crate) fn remove_rows(
+        &mut self,
+        is_match: impl Fn(&[String]) -> bool,
+        min: usize,
+    ) -> usize {
+        let count = self.rows.iter().filter(|row| is_match(row)).count();
+        if (min..self.rows.len()).contains(&count) {
+            self.rows.extract_if(.., |row| is_match(row)).count()
+        } else {
+            0
+        }
+    }
+
+    pub(crate) fn columns(&self) -> &[(Cow<'static, str>, Align)] {
+        &self.columns
+    }
+
+    /// Rows in order, each with a cell per column.
+    pub(crate) fn rows(&self) -> &[Vec<String>] {
+        &self.rows
+    }
+
+    pub(crate) fn used_columns(&self) -> Vec<usize> {
+        (0..self.columns.len())
+            .filter(|at| self.rows.iter().any(|row| !row[*at].is_empty()))
+            .collect()
+    }
+
+    /// The table's lines, header first; empty if there are no rows.
+    pub fn lines(&self, style: Style) -> Vec<String> {
+        if self.rows.is_empty() {
+            return Vec::new();
+        }
+        let widths = self.widths();
+        let titles: Vec<String> = self
+            .columns
+            .iter()
+            .map(|(title, _)| title.clone().into_owned())
+            .collect();
+        let mut lines = Vec::from_iter(
+            self.row_lines(&titles, &widths)
+                .iter()
+                .map(|line| style.faint(line)),
+        );
+        for row in &self.rows {
+            lines.extend(self.row_lines(row, &widths));
+        }
+        lines
+    }
+
+    /// The width of each column; `None` for an empty column, which is omitted.
+    fn widths(&self) -> Vec<Option<usize>> {
+        let width = |(at, (title, _)): (usize, &(Cow<'static, str>, Align))| {
+            let widest = self
+                .rows
+                .iter()
+                .map(|row| measure_text_width(&row[at]))
+                .max()
+                .unwrap_or(0);
+            (widest > 0).then(|| widest.max(measure_text_width(title)))
+        };
+        let mut widths: Vec<Option<usize>> = self.columns.iter().enumerate().map(width).collect();
+        let total = |widths: &[Option<usize>]| {
+            widths
+                .iter()
+                .flatten()
+                .map(|width| width + GAP)
+                .sum::<usize>()
+        };
+        while total(&widths) > self.width {
+            let left = widths
+                .iter_mut()
+                .zip(&self.columns)
+                .filter(|(_, (_, align))| *align == Align::Left);
+            match left.filter_map(|(width, _)| width.as_mut()).max() {
+                Some(widest) if *widest > COLUMN_WIDTH_MIN => *widest -= 1,
+                _ => break,
+            }
+        }
+        widths
+    }
+
+    fn row_lines(&self, cells: &[String], widths: &[Option<usize>]) -> Vec<String> {
+        let mut columns = Vec::new();
+        for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
+            let Some(width) = *width else { continue };
+            let parts = if measure_text_width(cell) <= width {
+                vec![cell.clone()]
+            } else {
+                wrapped_strictly(cell, width)
+            };
+            columns.push((parts, width, *align));
+        }
+        let height = columns
+            .iter()
+            .map(|(parts, ..)| parts.len())
+            .max()
+            .unwrap_or(1);
+        let mut lines = Vec::new();
+        for number in 0..height {
+            let mut line = String::new();
+            for (parts, width, align) in &columns {
+                let part = parts.get(number).map_or("", String::as_str);
+                let alignment = match align {
+                    Align::Left => Alignment::Left,
+                    Align::Right => Alignment::Right,
+                };
+                line += INDENT;
+                line += &pad_str(part, *width, alignment, None);
+            }
+            lines.push(line.trim_end().to_owned());
+        }
+        lines
+    }
+}
+
+/// Appends a section, unless `body` is empty.
+pub fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+    if !body.is_empty() {
+        lines.extend([String::new(), style.heading(title)]);
+        lines.extend(body);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PLAIN: Style = Style { colour: false };
+
+    #[test]
+    fn columns_are_aligned_and_empty_ones_omitted() {
+        let mut table = Table::new(&["<what", "empty", "count"]);
+        table.row(["kill".to_owned(), String::new(), "7".to_owned()]);
+        table.row(["start it".to_owned(), String::new(), "1,234".to_owned()]);
+        assert_eq!(
+            table.lines(PLAIN),
+            [
+                "  what      count",
+                "  kill          7",
+                "  start it  1,234"
+            ]
+        );
+        assert_eq!(Table::new(&["a"]).lines(PLAIN), [""; 0]);
+    }
+
+    #[test]
+    fn a_wide_character_takes_two_columns() {
+        let mut table = Table::new(&["<what", "n"]);
+        table.row(["注文".to_owned(), "1".to_owned()]);
+        assert_eq!(table.lines(PLAIN), ["  what  n", "  注文  1"]);
+    }
+
+    #[test]
+    fn a_long_cell_wraps_and_loses_nothing() {
+        let mut table = Table::new(&["<what", "<why", "n"]);
+        table.row(["w".repeat(200), "y".repeat(90), "123".to_owned()]);
+        let lines = table.lines(PLAIN);
+        assert!(
+            lines.iter().all(|line| measure_text_width(line) <= WIDTH),
+            "{lines:?}"
+        );
+        let text = lines[1..].concat();
+        assert!(
+            lines[1].ends_with("y  123")
+                && (text.matches('w').count(), text.matches('y').count()) == (200, 90),
+            "{lines:?}"
+        );
+    }
+}
