@@ -9,6 +9,8 @@ pub mod control;
 pub mod heartbeat;
 pub mod launch;
 #[cfg(feature = "librdkafka")]
+pub mod librdkafka_errors;
+#[cfg(feature = "librdkafka")]
 pub mod librdkafka_evidence;
 #[cfg(feature = "librdkafka")]
 pub mod program;

@@ -8,6 +8,7 @@ use rdkafka::types::RDKafkaErrorCode as Code;
 
 use chaos_kafka::event::{Failure, Outcome};
 use chaos_kafka::wire::error::ErrorCode;
+use chaos_member::librdkafka_errors::error_name;
 
 /// The outcome of a record that was not acknowledged.
 pub(super) fn of_error(code: Code, partition: i32) -> Outcome {
@@ -22,7 +23,7 @@ pub(super) fn of_error(code: Code, partition: i32) -> Outcome {
 pub(super) fn failure(code: Code) -> Failure {
     let number = i16::try_from(code as i32).ok().map(ErrorCode);
     Failure {
-        kind: format!("{code:?}"),
+        kind: error_name(code),
         code: number,
         text: code.to_string(),
     }

@@ -203,5 +203,5 @@ fn exit_without_heartbeats() -> io::Result<()> {
 pub(super) fn name_of(error: &KafkaError) -> String {
     error
         .rdkafka_error_code()
-        .map_or_else(|| error.to_string(), |code| format!("{code:?}"))
+        .map_or_else(|| error.to_string(), crate::librdkafka_errors::error_name)
 }
