@@ -296,7 +296,7 @@ lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and withou
 
 .PHONY: lint-format
 lint-format:
-	cargo fmt --check
+	cargo fmt --all --check
 	scripts/same-features
 	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done

@@ -13,7 +13,7 @@ pub(super) fn check(
     supports: impl Fn(Capability) -> bool,
 ) -> Result<(), ClusterError> {
     // A workload that this build lacks is reported by `started::workloads`.
-    let of_workloads = workload::of(plan)
+    let of_workloads = workload::workloads_of(plan)
         .into_iter()
         .flatten()
         .flat_map(|workload| workload.needs().to_vec());

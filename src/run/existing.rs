@@ -313,7 +313,7 @@ impl Existing {
         }
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
-            overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
+            overlaps: overlaps::find_overlaps(&plan.steps, &self.survey.broker_ids()),
             property_changes: flatten(&plan.steps)
                 .iter()
                 .filter_map(|step| self.property_change(&step.operation))
@@ -342,7 +342,7 @@ impl Existing {
             has_apps: !plan.apps.is_empty(),
             has_programs: !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
             is_only_run: self.has_one_run,
-            has_client_containers: workload::of(&plan)
+            has_client_containers: workload::workloads_of(&plan)
                 .iter()
                 .flatten()
                 .any(|workload| workload.needs().contains(&Capability::ClientContainers)),

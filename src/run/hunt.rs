@@ -280,7 +280,7 @@ impl Hunt<'_> {
                 RESET_WITHIN.as_secs()
             ),
         };
-        let mut masker = Masker::new(secret::of_invocation(
+        let mut masker = Masker::new(secret::secrets_in_invocation(
             &[script.to_owned()],
             &BTreeMap::new(),
         ));

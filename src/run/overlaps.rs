@@ -11,7 +11,7 @@ use chaos_steps::fault::operation::{Operation, TimedStep, Work, flatten};
 /// Each such node, with the nodes that are down by then.
 pub(super) type Overlaps = BTreeSet<(BrokerId, BTreeSet<BrokerId>)>;
 
-pub(super) fn of(steps: &[TimedStep], brokers: &[BrokerId]) -> Overlaps {
+pub(super) fn find_overlaps(steps: &[TimedStep], brokers: &[BrokerId]) -> Overlaps {
     let mut walk = Walk {
         brokers,
         down: BTreeSet::new(),
@@ -127,7 +127,7 @@ mod tests {
                 (node.0, BTreeSet::from_iter(down.iter().map(|node| node.0)))
             };
             let found = BTreeSet::from_iter(
-                of(&plan.steps, &[1, 2, 3].map(BrokerId))
+                find_overlaps(&plan.steps, &[1, 2, 3].map(BrokerId))
                     .into_iter()
                     .map(ids),
             );

@@ -27,7 +27,7 @@ pub(super) fn workloads<'a>(
     }
     check_variables(plan)?;
     let mut workloads = Vec::new();
-    for workload in workload::of(plan) {
+    for workload in workload::workloads_of(plan) {
         let workload = workload?;
         warnings.extend(workload.check()?);
         workloads.push(workload);

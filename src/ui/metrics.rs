@@ -6,9 +6,9 @@ use chaos_common::digits::{counted, grouped};
 
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     let mut text = match group.role {
-        LiveRole::Producers => of_producers(group, painter),
-        LiveRole::Feeder => format!("feeder, {}", of_producers(group, painter)),
-        LiveRole::App(progress) => of_app(group, progress),
+        LiveRole::Producers => producer_line(group, painter),
+        LiveRole::Feeder => format!("feeder, {}", producer_line(group, painter)),
+        LiveRole::App(progress) => app_line(group, progress),
     };
     if let (Some(pairs @ 1..), Some(longest_ms)) = (group.stalled_pairs, group.stalled_max_ms) {
         let tenths = (longest_ms + 50) / 100;
@@ -23,7 +23,7 @@ pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     text
 }
 
-fn of_app(group: &LiveGroup, progress: Option<Progress>) -> String {
+fn app_line(group: &LiveGroup, progress: Option<Progress>) -> String {
     let known = |count: Option<u64>| count.map_or_else(|| "?".to_owned(), grouped);
     let read = progress.map(|Progress { input, done, .. }| {
         format!(
@@ -38,7 +38,7 @@ fn of_app(group: &LiveGroup, progress: Option<Progress>) -> String {
     read.into_iter().chain(wrote).collect::<Vec<_>>().join(", ")
 }
 
-fn of_producers(group: &LiveGroup, painter: Painter) -> String {
+fn producer_line(group: &LiveGroup, painter: Painter) -> String {
     let totals = &group.totals;
     let failed = painter.paint(
         if totals.failed > 0 {

@@ -16,7 +16,7 @@ pub(crate) const ONE_NODE: Layout = Layout::Combined { nodes: 1 };
 pub(crate) const THREE_NODES: Layout = Layout::Combined { nodes: 3 };
 
 pub(crate) async fn assert_nothing_left(run: &str) {
-    let left = inventory::of_run(&Daemon::connect().await.unwrap(), run)
+    let left = inventory::objects_of_run(&Daemon::connect().await.unwrap(), run)
         .await
         .unwrap();
     assert_eq!(left, inventory::RunObjects::default());

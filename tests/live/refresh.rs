@@ -60,7 +60,7 @@ async fn refreshes_follow_max_age_and_growth_is_seen_at_the_next_one() {
 }
 
 /// The events of one kind from one producer.
-fn of_producer(results: &Results, kind: &str, group: &str, producer: u32) -> Vec<Value> {
+fn producer_events(results: &Results, kind: &str, group: &str, producer: u32) -> Vec<Value> {
     results
         .events(&[kind])
         .into_iter()
@@ -84,7 +84,7 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
             "{group}"
         );
         for producer in 0..3 {
-            let requests = of_producer(results, "metadata_request", group, producer);
+            let requests = producer_events(results, "metadata_request", group, producer);
             assert_eq!(
                 requests.len() as u64,
                 counted[&format!("{group}-{producer}")],
@@ -104,7 +104,7 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
                 // A refresh can reveal a new partition before its leader is ready. The rejected
                 // batch then causes another request.
                 if pair[1]["reason"] == "produce_error" {
-                    let errors = of_producer(results, "batch_error", group, producer);
+                    let errors = producer_events(results, "batch_error", group, producer);
                     let is_cause = |error: &Value| {
                         error["partition"].as_u64() >= Some(3)
                             && time_ms(error) <= time_ms(&pair[1])
@@ -133,11 +133,11 @@ pub(crate) fn assert_growth(results: &Results) {
     let step = results.step("add-partitions");
     for producer in 0..3 {
         let grown = |group| {
-            of_producer(results, "partition_count", group, producer)
+            producer_events(results, "partition_count", group, producer)
                 .into_iter()
                 .find(|event| event["to"] == 6)
         };
-        let requests = of_producer(results, "metadata_request", "quick", producer);
+        let requests = producer_events(results, "metadata_request", "quick", producer);
         let next = requests
             .iter()
             .find(|request| sent_ms(request) > number(&step, "observed_ms"))

@@ -204,7 +204,7 @@ fn verdict(
     tolerance: Option<f64>,
 ) -> Verdict {
     let counts_of = |client: &str| value_counts.get(client).copied().unwrap_or_default();
-    let nevers = of_nevers(counts_of(NATIVE), counts_of(REFERENCE), counts_of(CONTROL));
+    let nevers = judge_nevers(counts_of(NATIVE), counts_of(REFERENCE), counts_of(CONTROL));
     if nevers != Verdict::Within {
         return nevers;
     }
@@ -215,11 +215,11 @@ fn verdict(
     {
         return Verdict::Within;
     }
-    of_numbers(ours, p95_difference, tolerance)
+    judge_numbers(ours, p95_difference, tolerance)
 }
 
 /// Judges the numeric values. A non-finite input gives `Unknown`, never `Within`.
-fn of_numbers(
+fn judge_numbers(
     ours: Option<Spread>,
     p95_difference: Option<f64>,
     tolerance: Option<f64>,
@@ -246,7 +246,7 @@ fn of_numbers(
 }
 
 /// The native and Java shares of `never` may differ by as much as those of the two Java groups do.
-fn of_nevers(ours: ValueCounts, java: ValueCounts, control: ValueCounts) -> Verdict {
+fn judge_nevers(ours: ValueCounts, java: ValueCounts, control: ValueCounts) -> Verdict {
     if ours.nevers + java.nevers + control.nevers == 0 {
         return Verdict::Within;
     }

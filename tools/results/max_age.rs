@@ -80,7 +80,7 @@ pub(crate) fn write(folders: &[PathBuf], out: &Path) -> anyhow::Result<()> {
     table::write_text(&out.join(page::ABOUT), &page::about(runs.iter())?)?;
     table::write(&out.join("growth.csv"), &growth)?;
     table::write(&out.join("pause.csv"), &pause)?;
-    page::max_age::of(out)?.write(out)
+    page::max_age::build_page(out)?.write(out)
 }
 
 fn growth_rows(run: &Run) -> anyhow::Result<Vec<GrowthRow>> {

@@ -200,8 +200,8 @@ mod tests {
     fn the_published_pages_match_their_data() {
         let [of_age, of_roll] = ["max-age", "rolling-restart"].map(crate::generated::published);
         for (page, folder) in [
-            (roll::of(&of_roll).unwrap(), &of_roll),
-            (max_age::of(&of_age).unwrap(), &of_age),
+            (roll::build_page(&of_roll).unwrap(), &of_roll),
+            (max_age::build_page(&of_age).unwrap(), &of_age),
         ] {
             for (name, text) in &page.files {
                 crate::generated::assert_current(&folder.join(name), text);

@@ -61,7 +61,7 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
             .with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
     table::write_text(&out.join(page::ABOUT), &about)?;
-    page::roll::of(out)?.write(out)
+    page::roll::build_page(out)?.write(out)
 }
 
 fn row(run: &Run) -> anyhow::Result<RollRow> {

@@ -160,7 +160,7 @@ impl Analysis {
             .iter()
             .copied()
             .chain(self.errors.sums().filter(led_to_failure))
-            .map(of_records)
+            .map(record_error)
             .collect()
     }
 
@@ -273,7 +273,7 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     sums.into_iter().map(error).collect()
 }
 
-fn of_records((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
+fn record_error((key, sum): (&ErrorKey, &ErrorSum)) -> ClientError {
     let name = broker_code(&key.kind, key.code)
         .map_or_else(|| one_line(&key.kind).into(), |code| ErrorCode(code).name());
     let records = counted(sum.count as usize, "record");

@@ -223,7 +223,7 @@ impl Analysis {
                 RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
                 RunEvent::CpuPressure { percent, .. } => self
                     .program_warnings
-                    .extend(warnings::of_cpu_pressure(*percent)),
+                    .extend(warnings::cpu_pressure_warning(*percent)),
                 RunEvent::MachineBusy { percent } => self.machine_busy_percent = Some(*percent),
                 RunEvent::Unkillable { nodes } => self.unkillable.clone_from(nodes),
                 RunEvent::Watched(watched) => self.watched = Some(watched.clone()),
@@ -323,7 +323,7 @@ impl Analysis {
             outside_steps: outages.outside.clone(),
             warm_up_stalls: outages.warm_up.clone(),
             layers: layers::step_findings(self, &explainer),
-            warnings: warnings::of(self),
+            warnings: warnings::run_warnings(self),
             program_warnings: self.program_warnings.clone(),
             commands: self.effects.commands(),
             main_error: self.main_error(i64::MIN..i64::MAX),
@@ -353,7 +353,7 @@ impl Analysis {
             .collect();
         findings
             .warnings
-            .extend(warnings::of_clocks(&findings.workers));
+            .extend(warnings::clock_warning(&findings.workers));
         findings.traffic = MetricSource::of(self, &findings).traffic();
         (findings.incidents, findings.other_changes) =
             incident::incidents(self, &explainer, &findings.layers);

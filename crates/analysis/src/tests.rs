@@ -186,26 +186,26 @@ fn verdicts_and_their_first_reasons() {
             "",
         ),
         (
-            of_group("steady", hang(killed()).expect("outage.hang", "==", 1.0)).end(20_000),
+            in_group("steady", hang(killed()).expect("outage.hang", "==", 1.0)).end(20_000),
             Verdict::Pass,
             "",
         ),
         (
-            of_group("steady", hang(killed()).expect("outage.hang", "==", 0.0)).end(20_000),
+            in_group("steady", hang(killed()).expect("outage.hang", "==", 0.0)).end(20_000),
             Verdict::Fail,
             "expected outage.hang == 0 (steady), but it is 1",
         ),
         (
             over(
                 "baseline",
-                of_group("steady", hang(killed()).expect("outage.hang", "==", 0.0)),
+                in_group("steady", hang(killed()).expect("outage.hang", "==", 0.0)),
             )
             .end(20_000),
             Verdict::Hang,
             HANGS,
         ),
         (
-            of_group("other", hang(killed()).expect("outage.hang", "<=", 1.0)).end(20_000),
+            in_group("other", hang(killed()).expect("outage.hang", "<=", 1.0)).end(20_000),
             Verdict::Hang,
             HANGS,
         ),
@@ -299,7 +299,7 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
     })
 }
 
-fn of_group(name: &str, mut stream: Sample) -> Sample {
+fn in_group(name: &str, mut stream: Sample) -> Sample {
     if let Some(Event::Expected { group, .. }) =
         stream.events.last_mut().map(|timed| &mut timed.event)
     {
@@ -327,11 +327,11 @@ fn a_group_without_any_ack_hangs_unless_the_plan_expects_that() {
     };
     assert_eq!(findings(&never_acked().end(20_000)).verdict, Verdict::Hang);
     assert_eq!(
-        findings(&of_group("steady", never_acked().expect("outage.hang", "==", 0.0)).end(20_000))
+        findings(&in_group("steady", never_acked().expect("outage.hang", "==", 0.0)).end(20_000))
             .verdict,
         Verdict::Hang
     );
-    let expected_none = || of_group("steady", never_acked().expect("records.ok", "==", 0.0));
+    let expected_none = || in_group("steady", never_acked().expect("records.ok", "==", 0.0));
     assert_eq!(
         findings(&expected_none().end(20_000)).verdict,
         Verdict::Pass
@@ -353,7 +353,7 @@ fn a_group_without_any_ack_hangs_unless_the_plan_expects_that() {
         ("records.indeterminate", "==", 0.0, Verdict::Hang),
         ("records.sent", ">=", 1.0, Verdict::Hang),
     ] {
-        let stream = of_group("steady", never_acked().expect(metric, comparison, bound));
+        let stream = in_group("steady", never_acked().expect(metric, comparison, bound));
         assert_eq!(
             findings(&stream.end(20_000)).verdict,
             verdict,

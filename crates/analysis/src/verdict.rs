@@ -529,7 +529,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
     let of_apps = evidence
         .apps
         .iter()
-        .map(|app| of_app(evidence, &app.name, &all))
+        .map(|app| judge_app(evidence, &app.name, &all))
         .collect();
     Decision {
         of_run: Judgement::of(all),
@@ -540,7 +540,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass
 /// if a step failed or the run ended early, because it was not exposed to the whole plan.
-fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
+fn judge_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
     let mut judgement = Judgement::of(
         all.iter()
             .filter(|reason| reason.concerns(name))

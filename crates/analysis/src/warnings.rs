@@ -16,7 +16,7 @@ const OVERLOADED_PERCENT: u32 = 80;
 
 const CLOCK_ERROR_MAX_US: u64 = 50_000;
 
-pub(super) fn of(analysis: &Analysis) -> Vec<String> {
+pub(super) fn run_warnings(analysis: &Analysis) -> Vec<String> {
     let Analysis {
         generator, layers, ..
     } = analysis;
@@ -113,7 +113,7 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
     warnings
 }
 
-pub(super) fn of_cpu_pressure(percent: u32) -> Option<String> {
+pub(super) fn cpu_pressure_warning(percent: u32) -> Option<String> {
     (percent >= OVERLOADED_PERCENT).then(|| {
         format!(
             "this machine was overloaded when a step timed out: processes had waited for a \
@@ -124,7 +124,7 @@ pub(super) fn of_cpu_pressure(percent: u32) -> Option<String> {
 
 /// The length of an outage comes from one clock, but its causes compare a worker's times with the
 /// coordinator's.
-pub(super) fn of_clocks(workers: &[Worker]) -> Option<String> {
+pub(super) fn clock_warning(workers: &[Worker]) -> Option<String> {
     let worst = workers
         .iter()
         .max_by_key(|worker| worker.clock_error_us)
@@ -190,7 +190,7 @@ fn a_step_that_timed_out_on_an_overloaded_machine_has_a_warning() {
             .into_event(),
         );
         assert_eq!(
-            of(&Analysis::of_sample(&sample))
+            run_warnings(&Analysis::of_sample(&sample))
                 .concat()
                 .contains("overloaded when a step timed out"),
             is_warned

@@ -32,7 +32,7 @@
 //! # Structure
 //!
 //! ```text
-//! Input -> Tracker -> facts: connections, reads, writes, membership, transactions -> events
+//! Input -> Tracker -> state: connections, reads, writes, membership, transactions -> events
 //!                  -> checkers of recovery and of single requests                 -> events
 //! events, and the segments of each outage -> checkers of counts                   -> bugs
 //! ```

@@ -1,4 +1,4 @@
-//! Applies each input to the facts about one application or group. Pure.
+//! Applies each input to the state of one application or group. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -268,14 +268,14 @@ impl GuestHost {
 
     /// The labels of a guest of this group.
     pub fn labels(&self, group: &str) -> HashMap<String, String> {
-        let mut labels = labels::of_run(&self.run, &Owner::current());
+        let mut labels = labels::run_labels(&self.run, &Owner::current());
         labels.insert(labels::CLIENTS_OF.to_owned(), group.to_owned());
         labels
     }
 
     /// The container that another program has created with the [`Self::labels`] of this group.
     pub async fn find(&self, group: &str) -> Result<Option<GuestRemover>, ClusterError> {
-        let listed = inventory::of_run(&self.daemon, self.run.as_str());
+        let listed = inventory::objects_of_run(&self.daemon, self.run.as_str());
         let all = with_timeout(REMOVE_TIMEOUT, "list the containers", listed).await?;
         let found = all.containers.into_iter().find(|container| {
             container.labels.get(labels::CLIENTS_OF).map(String::as_str) == Some(group)
@@ -481,7 +481,7 @@ mod tests {
     /// Like `unattachable`, with an existing container of that name that belongs to `owner`.
     fn with_a_container(path: &str, owner: &Owner) -> Option<(&'static str, String)> {
         let labels =
-            serde_json::to_string(&labels::of_run(&RunId::new("r1").unwrap(), owner)).unwrap();
+            serde_json::to_string(&labels::run_labels(&RunId::new("r1").unwrap(), owner)).unwrap();
         match path.split('?').next()? {
             "/containers/chaos-r1-clients-steady/json" => Some((
                 "200 OK",

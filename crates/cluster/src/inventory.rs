@@ -121,7 +121,7 @@ pub async fn all(daemon: &Daemon) -> Result<BTreeMap<String, RunObjects>, Cluste
 ///
 /// # Errors
 /// If the engine does not respond.
-pub async fn of_run(daemon: &Daemon, run: &str) -> Result<RunObjects, ClusterError> {
+pub async fn objects_of_run(daemon: &Daemon, run: &str) -> Result<RunObjects, ClusterError> {
     let mut runs = list(daemon, format!("{}={run}", labels::RUN)).await?;
     Ok(runs.remove(run).unwrap_or_default())
 }
@@ -278,7 +278,7 @@ mod tests {
         );
         assert!(run.is_kept());
         assert_eq!(
-            of_run(&daemon, "other").await.unwrap(),
+            objects_of_run(&daemon, "other").await.unwrap(),
             RunObjects::default()
         );
     }

@@ -194,7 +194,7 @@ fn optional(text: Option<String>) -> String {
     text.map_or_else(|| "None".to_owned(), |text| format!("Some({text})"))
 }
 
-pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
+pub(crate) fn run_labels(run: &RunId, owner: &Owner) -> HashMap<String, String> {
     [
         (RUN, run.to_string()),
         (OWNER_PID, owner.pid.to_string()),
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn an_owner_round_trips_through_labels() {
         let owner = Owner::current();
-        let labels = of_run(&RunId::new("r1").unwrap(), &owner);
+        let labels = run_labels(&RunId::new("r1").unwrap(), &owner);
         assert_eq!(owner_of(&labels), Some(owner));
         assert_eq!(labels[RUN], "r1");
         assert_eq!(owner_of(&HashMap::new()), None);

@@ -140,7 +140,7 @@ impl Removal<'_> {
     /// Lists the run's objects and tries to remove each, even if others fail. Returns whether the
     /// listing was empty.
     async fn attempt(&mut self) -> bool {
-        let left = inventory::of_run(self.daemon, self.run).await;
+        let left = inventory::objects_of_run(self.daemon, self.run).await;
         let is_gone = match left {
             Ok(left) => {
                 self.left = Some(names(&left));

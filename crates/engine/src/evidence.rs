@@ -41,7 +41,7 @@ pub(super) fn failed(at: FailedAt) -> Signal {
     Signal::Failed { stage }
 }
 
-pub(super) fn of_problems(problems: Problems) -> Vec<Observation> {
+pub(super) fn problem_observations(problems: Problems) -> Vec<Observation> {
     let observation = |Problem {
                            kind,
                            node,
@@ -73,7 +73,7 @@ pub(super) fn of_problems(problems: Problems) -> Vec<Observation> {
     problems.0.into_iter().map(observation).collect()
 }
 
-pub(super) fn of_warnings(warnings: Vec<Warning>) -> impl Iterator<Item = Observation> {
+pub(super) fn warning_observations(warnings: Vec<Warning>) -> impl Iterator<Item = Observation> {
     warnings.into_iter().flat_map(|(count, line)| {
         let mut logged = Observations::default();
         logged.add_line(&Masked::new(&line));

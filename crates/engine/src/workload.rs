@@ -246,6 +246,6 @@ pub trait Workload: Debug + Send + Sync {
 }
 
 /// All workloads of a plan, in start order. Does no I/O.
-pub fn of(plan: &Scenario) -> Workloads<'_> {
+pub fn workloads_of(plan: &Scenario) -> Workloads<'_> {
     KINDS.iter().flat_map(|kind| kind(plan)).collect()
 }

@@ -13,7 +13,9 @@ static NAMES: LazyLock<HashMap<i32, &str>> = LazyLock::new(|| {
         Some((number.parse().ok()?, name))
     };
     let lines = include_str!("librdkafka_errors.tsv").lines();
-    lines.map(|line| row(line).expect("a test reads it")).collect()
+    lines
+        .map(|line| row(line).expect("a test reads it"))
+        .collect()
 });
 
 /// Such as `MessageTimedOut`.

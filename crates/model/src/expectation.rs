@@ -53,9 +53,9 @@ impl fmt::Display for ExpectationText<'_> {
         }
         let default_window = self.metric.map(|metric| &metric.info().window);
         if let Some(window) = self.window.filter(|window| Some(*window) != default_window) {
-            write!(f, " in {}", of_plan(window))?;
+            write!(f, " in {}", describe_window(window))?;
         }
-        let except: Vec<String> = self.except.iter().map(of_plan).collect();
+        let except: Vec<String> = self.except.iter().map(describe_window).collect();
         if except.is_empty() {
             Ok(())
         } else {
@@ -79,7 +79,7 @@ impl fmt::Display for Expectation {
     }
 }
 
-fn of_plan(window: &Window) -> String {
+fn describe_window(window: &Window) -> String {
     let prefix = if matches!(window, Window::Step(_)) {
         "the plan's "
     } else {

@@ -120,7 +120,7 @@ impl Additions {
 /// problems refer to its own lines.
 pub fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
     let text = super::suite::only_tables(path, text, "--node-map", &["node"])?;
-    let problems = super::check::of_node_tables(super::syntax::parse(&text).tree.get_ref());
+    let problems = super::check::node_table_problems(super::syntax::parse(&text).tree.get_ref());
     if problems.is_empty() {
         Ok(text)
     } else {

@@ -60,7 +60,7 @@ fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operat
 
 async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirmed {
     step.request();
-    let query = || of_running_nodes(&step.poller).map(PollResult::from);
+    let query = || features_of_running_nodes(&step.poller).map(PollResult::from);
     let (_, nodes) = step
         .poller
         .until(RETRY_BACKOFF, RETRY_TIMEOUT, query)
@@ -87,12 +87,12 @@ async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirm
             nodes.len()
         )),
     };
-    step.confirm(|| PollResult::after(of_running_nodes(&step.poller), check))
+    step.confirm(|| PollResult::after(features_of_running_nodes(&step.poller), check))
         .await
 }
 
 /// The features of every running node; never empty.
-async fn of_running_nodes(poller: &Poller) -> Result<Vec<(BrokerId, Features)>, String> {
+async fn features_of_running_nodes(poller: &Poller) -> Result<Vec<(BrokerId, Features)>, String> {
     let mut nodes = Vec::new();
     for node in crate::fault::running(&*poller.cluster)
         .await

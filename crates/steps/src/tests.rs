@@ -829,8 +829,9 @@ async fn topic_and_broker_properties_change_and_broker_properties_are_restored()
         set: [(name.to_owned(), value.to_owned())].into(),
         unset: [].into(),
     };
-    let topic = config::of_topic(&"orders".into(), &change("retention.ms", "5"));
-    let broker = |target, value| config::of_broker(&target, &change("num.io.threads", value));
+    let topic = config::topic_operation(&"orders".into(), &change("retention.ms", "5"));
+    let broker =
+        |target, value| config::broker_operation(&target, &change("num.io.threads", value));
     let run = run(
         &cluster,
         [

@@ -642,7 +642,7 @@ fn compare_folders(
         );
     }
     report_recorded(
-        &compare::of_folders(folders)?,
+        &compare::group_folders(folders)?,
         arguments,
         globals,
         None,

@@ -59,7 +59,7 @@ struct LoadedRun {
 ///
 /// # Errors
 /// If a directory is not a run, is a comparison, or is the only one.
-pub(crate) fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError> {
+pub(crate) fn group_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError> {
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
@@ -278,7 +278,7 @@ mod tests {
                 .map(|variant| (variant.name.clone(), variant.runs.len()))
                 .collect::<Vec<_>>()
         };
-        let variants = of_folders(&folders[1..]).unwrap();
+        let variants = group_folders(&folders[1..]).unwrap();
         assert_eq!(
             names(&variants),
             [("one".to_owned(), 1), ("two".to_owned(), 1)]
@@ -290,7 +290,7 @@ mod tests {
                 .collect::<Vec<_>>(),
             [1, 2]
         );
-        let variants = of_folders(&folders).unwrap();
+        let variants = group_folders(&folders).unwrap();
         assert_eq!(names(&variants), [(folders[0].display().to_string(), 3)]);
         let variant = |name: &str, folders: &[PathBuf]| VariantFolders {
             name: name.into(),
@@ -316,8 +316,8 @@ mod tests {
         fs::create_dir(&comparison).unwrap();
         fs::write(comparison.join(crate::run::compare::MANIFEST), "{}").unwrap();
         fs::create_dir(&empty).unwrap();
-        let group_folders = |folders: &[&PathBuf]| {
-            of_folders(
+        let group = |folders: &[&PathBuf]| {
+            group_folders(
                 &folders
                     .iter()
                     .map(|folder| (*folder).clone())
@@ -325,22 +325,16 @@ mod tests {
             )
             .unwrap_err()
         };
+        assert!(matches!(group(&[&run]), CompareError::OneRun { .. }));
         assert!(matches!(
-            group_folders(&[&run]),
-            CompareError::OneRun { .. }
-        ));
-        assert!(matches!(
-            group_folders(&[&run, &run.join(".")]),
+            group(&[&run, &run.join(".")]),
             CompareError::FolderTwice { .. }
         ));
         assert!(matches!(
-            group_folders(&[&run, &comparison]),
+            group(&[&run, &comparison]),
             CompareError::Manifest { .. }
         ));
-        assert!(matches!(
-            group_folders(&[&run, &empty]),
-            CompareError::Replay(_)
-        ));
+        assert!(matches!(group(&[&run, &empty]), CompareError::Replay(_)));
         let twice = [
             VariantFolders {
                 name: "a".into(),

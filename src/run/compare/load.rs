@@ -110,7 +110,7 @@ pub(super) fn run_metrics(
     let run = replay.run().ok_or_else(|| ReplayError::NoRun {
         folder: PathBuf::from(folder),
     })?;
-    let (metrics, latencies) = metrics::of_run(&replay.analysis().metrics(replay.findings()));
+    let (metrics, latencies) = metrics::run_metrics(&replay.analysis().metrics(replay.findings()));
     let incidents = replay.findings().incidents.iter();
     let metrics = RunMetrics {
         name: folder.file_name().map_or_else(
@@ -202,7 +202,7 @@ pub(super) fn complete(
         .flat_map(|variant| &mut variant.runs)
     {
         if let Some(folder) = folders.get(&run.order) {
-            run.series = seconds::of_folder(folder)?;
+            run.series = seconds::read_series(folder)?;
         }
     }
     Ok(())

@@ -18,7 +18,7 @@ const CURVE: [(&str, f64); 6] = [
 
 /// All metrics, main ones first, and the latency curves. The metrics of a sole group duplicate the
 /// totals and are dropped, because every extra test reduces the power of the others.
-pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoints>) {
+pub(super) fn run_metrics(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
         let of_kind = metrics
             .iter()
@@ -38,12 +38,12 @@ pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoi
             entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)
         })
         .collect();
-    let mut all: Vec<RunMetric> = metrics.iter().map(|entry| of_metric(entry)).collect();
+    let mut all: Vec<RunMetric> = metrics.iter().map(|entry| run_metric(entry)).collect();
     all.order_by_key(|entry| entry.name.main_place().unwrap_or(usize::MAX));
     (all, curves(&metrics))
 }
 
-fn of_metric(entry: &MetricValue) -> RunMetric {
+fn run_metric(entry: &MetricValue) -> RunMetric {
     let key = &entry.key;
     let name = MetricName {
         metric: key.metric.name().to_owned(),
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn main_metrics_come_first_and_names_are_unique() {
-        let (metrics, _) = of_run(&metrics(&["steady", "other"]));
+        let (metrics, _) = run_metrics(&metrics(&["steady", "other"]));
         assert_eq!(
             (metrics[0].name.to_string().as_str(), metrics[0].value),
             ("outage.max (steps)", Some(9_000.0))
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_sole_group_does_not_duplicate_the_totals() {
-        let (metrics, curves) = of_run(&metrics(&["steady"]));
+        let (metrics, curves) = run_metrics(&metrics(&["steady"]));
         assert!(metrics.iter().all(|entry| entry.name.group.is_none()));
         assert!(curves.iter().all(|curve| curve.name.group.is_none()) && !curves.is_empty());
     }
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_curve_has_the_same_points_in_every_window() {
-        let (_, curves) = of_run(&metrics(&["steady", "other"]));
+        let (_, curves) = run_metrics(&metrics(&["steady", "other"]));
         assert!(!curves.is_empty());
         for curve in curves {
             let percentiles: Vec<f64> = curve

@@ -27,7 +27,7 @@ mod state;
 
 pub(crate) use error::CompareError;
 pub(crate) use folder::{Opened, begun, empty_folder};
-pub(crate) use grouping::{VariantFolders, from_variants, of_folders};
+pub(crate) use grouping::{VariantFolders, from_variants, group_folders};
 pub(crate) use load::load;
 pub(crate) use load_tests::load_tests;
 #[cfg(test)]

@@ -18,7 +18,7 @@ use chaos_recording::histogram::LatencyHistogram;
 use chaos_report::replay::ReplayError;
 
 /// The series of a stored run.
-pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
+pub(super) fn read_series(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
     let no_events = |source| ReplayError::NoEvents {
         folder: folder.to_owned(),
         source,

@@ -54,7 +54,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
          producers]({CHART})\n\n"
     ));
     for setting in Setting::ALL {
-        text.push_str(&of_setting(&measured, setting));
+        text.push_str(&setting_sentence(&measured, setting));
     }
     Ok(Section {
         text,
@@ -62,7 +62,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     })
 }
 
-fn of_setting(measured: &[Row], setting: Setting) -> String {
+fn setting_sentence(measured: &[Row], setting: Setting) -> String {
     let metrics: [(&str, Metric); 7] = [
         ("records/s", RATE),
         ("CPU s per million", CPU),

@@ -157,14 +157,14 @@ fn reads_table(measured: &[Row]) -> String {
         cells
     };
     let rows: Vec<_> = strategies(measured).iter().map(of_strategy).collect();
-    let readers = READERS.map(of_readers);
+    let readers = READERS.map(describe_readers);
     let mut columns = vec!["CPU / wall per read"];
     columns.extend(readers.iter().map(String::as_str));
     columns.extend(["swaps/s", "swap", "seen"]);
     table(&columns, &rows)
 }
 
-fn of_readers(readers: usize) -> String {
+fn describe_readers(readers: usize) -> String {
     format!("{readers} reader{}", if readers == 1 { "" } else { "s" })
 }
 
@@ -257,7 +257,7 @@ fn chart(measured: &[Row]) -> String {
     let panel = |readers: usize| bars::Panel {
         title: format!(
             "CPU time per read, {}, {} swaps/s (logarithmic)",
-            of_readers(readers),
+            describe_readers(readers),
             grouped(SWAPS_PER_SECOND_MAX.into())
         ),
         bars: strategies(measured)

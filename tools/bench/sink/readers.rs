@@ -37,7 +37,7 @@ pub(super) async fn measure(
         let version = java::version(destination).to_owned();
         Measurement {
             version,
-            ..of_java(&text).with_context(|| {
+            ..java_measurement(&text).with_context(|| {
                 format!("cannot parse the output of ConsumerPerformance:\n{text}")
             })?
         }
@@ -65,7 +65,7 @@ pub(super) async fn measure(
 
 /// The last line has the records in its fifth column, and the time without the rebalance in its
 /// eighth.
-fn of_java(text: &str) -> Option<Measurement> {
+fn java_measurement(text: &str) -> Option<Measurement> {
     let cells = Vec::from_iter(text.lines().last()?.split(", "));
     let records = cells.get(4)?.parse().ok()?;
     let ms = cells.get(7)?.parse::<f64>().ok()?;
@@ -126,7 +126,7 @@ fn the_time_of_the_java_consumer_is_its_fetch_time() {
     let line = "2026-01-01 10:00:00:000, 2026-01-01 10:00:05:000, 95.3, 19.0, 1000200, 200040.0, \
                 3000, 2000, 47.6, 500100.0";
     assert_eq!(
-        of_java(line).map(|measured| (measured.records, measured.seconds)),
+        java_measurement(line).map(|measured| (measured.records, measured.seconds)),
         Some((1_000_200, 2.0))
     );
 }

@@ -120,15 +120,15 @@ fn a_non_finite_value_is_never_within_tolerance() {
     for bad in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
         let range = |median| Spread::of([median]);
         assert_eq!(
-            of_numbers(range(bad), Some(0.0), Some(1.0)),
+            judge_numbers(range(bad), Some(0.0), Some(1.0)),
             Verdict::Unknown
         );
         assert_eq!(
-            of_numbers(range(0.0), Some(bad), Some(1.0)),
+            judge_numbers(range(0.0), Some(bad), Some(1.0)),
             Verdict::Unknown
         );
         assert_eq!(
-            of_numbers(range(0.0), Some(0.0), Some(bad)),
+            judge_numbers(range(0.0), Some(0.0), Some(bad)),
             Verdict::Unknown
         );
         assert!(

@@ -17,7 +17,7 @@ const SHORT_AGE_MS: u64 = 10_000;
 
 /// # Errors
 /// The files in this folder cannot be read, or lack an age.
-pub(crate) fn of(folder: &Path) -> anyhow::Result<Page> {
+pub(crate) fn build_page(folder: &Path) -> anyhow::Result<Page> {
     let about = std::fs::read_to_string(folder.join(ABOUT))?;
     page(
         &table::read(&folder.join("growth.csv"))?,

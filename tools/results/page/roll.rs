@@ -50,7 +50,7 @@ const METHOD: &str = "\
 
 /// # Errors
 /// The files in this folder cannot be read, or do not compare the longest outage.
-pub(crate) fn of(folder: &Path) -> anyhow::Result<Page> {
+pub(crate) fn build_page(folder: &Path) -> anyhow::Result<Page> {
     let about = std::fs::read_to_string(folder.join(ABOUT))?;
     page(
         &table::read(&folder.join("runs.csv"))?,

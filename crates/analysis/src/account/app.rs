@@ -26,7 +26,7 @@ pub(super) fn account(
     );
     let written = written(app, findings);
     let skipped = skipped(app);
-    let shortfall = shortfall::of_app(app, analysis, findings);
+    let shortfall = shortfall::app_shortfall(app, analysis, findings);
     let logged = shortfall.and_then(|shortfall| shortfall.logged);
 
     let suspected = suspected_failures(app, group, analysis, logged);

@@ -134,11 +134,11 @@ pub(super) fn all(analysis: &Analysis, findings: &Findings) -> Vec<Account> {
                 let app = complete.find(|app| app.name == known.name).unwrap_or(known);
                 app::account(app, group, analysis, findings)
             }
-            None => of_producers(group, analysis, findings),
+            None => producer_account(group, analysis, findings),
         });
     }
     let groups = findings.consumer_groups.iter();
-    accounts.extend(groups.filter(|group| !group.is_app).map(of_consumers));
+    accounts.extend(groups.filter(|group| !group.is_app).map(consumer_account));
     accounts
 }
 
@@ -150,7 +150,7 @@ fn deleted(findings: &Findings, client: &str, kind: Kind) -> u64 {
     planned.map(|damage| damage.records).sum()
 }
 
-fn of_producers(group: &GroupFinding, analysis: &Analysis, findings: &Findings) -> Account {
+fn producer_account(group: &GroupFinding, analysis: &Analysis, findings: &Findings) -> Account {
     let GroupFinding { name, totals, .. } = group;
     let mut written = Written::default();
     let mut never_written = 0;
@@ -202,7 +202,7 @@ fn of_producers(group: &GroupFinding, analysis: &Analysis, findings: &Findings) 
     }
 }
 
-fn of_consumers(group: &ConsumerGroup) -> Account {
+fn consumer_account(group: &ConsumerGroup) -> Account {
     let skipped = Count::from(group.totals.skipped);
     let output_lost = Count::from(group.output_lost);
     Account {

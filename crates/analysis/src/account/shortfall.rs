@@ -25,7 +25,11 @@ pub(crate) struct Shortfall {
 }
 
 /// `None` if it is unknown.
-pub(super) fn of_app(app: &App, analysis: &Analysis, findings: &Findings) -> Option<Shortfall> {
+pub(super) fn app_shortfall(
+    app: &App,
+    analysis: &Analysis,
+    findings: &Findings,
+) -> Option<Shortfall> {
     if !is_independent_writer(app, analysis, findings) {
         return None;
     }

@@ -124,7 +124,11 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
     periods
 }
 
-pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
+pub(super) fn app_behaviour(
+    app: &App,
+    waits: &StallEvidence,
+    group: Option<&ConsumerGroup>,
+) -> AppBehaviour {
     const COORDINATOR_ERRORS: [ResponseError; 3] = [
         ResponseError::CoordinatorNotAvailable,
         ResponseError::NotCoordinator,

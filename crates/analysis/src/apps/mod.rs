@@ -125,7 +125,7 @@ impl Apps {
         self.event_bugs
             .entry(event.app.clone())
             .or_default()
-            .extend(checkers::of_event(&event.app, *time_us, &event.event));
+            .extend(checkers::bug_in_event(&event.app, *time_us, &event.event));
         match (&event.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
@@ -668,7 +668,7 @@ impl Analysis {
                 processes: &known.processes,
             };
             app.unseen_recoveries = checkers::unseen_recoveries(&evidence);
-            app.bugs = checkers::of(&evidence);
+            app.bugs = checkers::find_bugs(&evidence);
             for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
                 if app.bugs.iter().all(|known| known.bug != event_bug.bug) {
                     app.bugs.push(event_bug.clone());
@@ -723,7 +723,8 @@ impl Analysis {
                 .consumer_groups()
                 .iter()
                 .find(|group| group.name == app.name);
-            let mut behaviour = behaviour::of(app, self.apps.waits.get(&app.name)?, group);
+            let mut behaviour =
+                behaviour::app_behaviour(app, self.apps.waits.get(&app.name)?, group);
             if let Some(group) = group
                 && app.counts.commits + app.counts.failed_commits > 0
             {

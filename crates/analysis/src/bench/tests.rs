@@ -37,7 +37,7 @@ fn bench() -> Bench {
 
 /// One producer sends 10,000 records/s, three times that with large batches, and a quarter with
 /// small ones.
-fn of_clients(variation: &Variation) -> f64 {
+fn client_variation(variation: &Variation) -> f64 {
     let factor = |change: &String| match change.strip_prefix("producers.p.count=") {
         Some(count) => count.parse().unwrap(),
         None if change.ends_with("=4096") => 0.25,
@@ -66,7 +66,7 @@ fn simulate(
         let offered = variation.rate.map_or(f64::INFINITY, |rate| rate as f64);
         let rate_at = |second| {
             capacity(now + second, &variation)
-                .min(of_clients(&variation))
+                .min(client_variation(&variation))
                 .min(offered)
         };
         let mut test = LoadTest {

@@ -116,8 +116,8 @@ pub(super) fn metrics(
                 .any(|at| metric.variants[*at].at_least.is_some());
             let welch = match basis {
                 _ if is_bounded => Err(Judgement::LowerBound),
-                Basis::Runs => of_runs(&variants[0], variant, metric, variants.len() - 1),
-                Basis::Seconds => of_seconds(&variants[0], variant, metric),
+                Basis::Runs => compare_runs(&variants[0], variant, metric, variants.len() - 1),
+                Basis::Seconds => compare_seconds(&variants[0], variant, metric),
             };
             let (difference, welch) = unadjusted(variant.name, basis, metric, pair, welch);
             metric.differences.push(difference);
@@ -211,7 +211,7 @@ fn summarise(
 /// A test, or the reason why none is possible.
 type TestOutcome = Result<Welch, Judgement>;
 
-fn of_runs(
+fn compare_runs(
     first: &UsableVariant<'_>,
     second: &UsableVariant<'_>,
     metric: &MetricFinding,
@@ -287,7 +287,7 @@ fn are_disjoint(first: &[f64], other: &[f64]) -> bool {
     one_max < other_min || other_max < one_min
 }
 
-fn of_seconds(
+fn compare_seconds(
     first: &UsableVariant<'_>,
     second: &UsableVariant<'_>,
     metric: &MetricFinding,

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
     use chaos_model::Unit;
 
-    fn of(first: &[f64], second: &[f64]) -> Welch {
+    fn welch_test(first: &[f64], second: &[f64]) -> Welch {
         let samples = [first, second].map(|values| Sample::of(values, Unit::Percent).unwrap());
         // Alternating, so that the order changes nothing.
         let mut observations: Vec<(usize, f64)> = Vec::new();
@@ -103,7 +103,7 @@ mod tests {
         // Student's data of 1908: hours of sleep gained with two drugs.
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
-        let welch = of(&first, &second);
+        let welch = welch_test(&first, &second);
         let t = welch.difference / welch.standard_error;
         assert!(
             (t - 1.860_8).abs() < 1e-4 && (welch.degrees - 17.776).abs() < 1e-3,
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_confidence_interval_that_excludes_zero_is_significant() {
-        let welch = of(&[1.0, 2.0, 3.0, 4.0, 5.0], &[6.0, 7.0, 8.0, 9.0, 10.0]);
+        let welch = welch_test(&[1.0, 2.0, 3.0, 4.0, 5.0], &[6.0, 7.0, 8.0, 9.0, 10.0]);
         let interval = welch.interval().unwrap();
         assert!(
             welch.difference == 5.0 && interval.low > 0.0 && welch.p() < SIGNIFICANCE,
@@ -128,8 +128,8 @@ mod tests {
 
     #[test]
     fn equal_means_and_single_values_are_not_significant() {
-        assert_eq!(of(&[1.0, 2.0], &[2.0, 1.0]).p(), 1.0);
-        let single = of(&[1.0], &[9.0]);
+        assert_eq!(welch_test(&[1.0, 2.0], &[2.0, 1.0]).p(), 1.0);
+        let single = welch_test(&[1.0], &[9.0]);
         assert!(
             single.p() == 1.0 && single.interval().is_none(),
             "{single:?}"

@@ -284,7 +284,7 @@ impl GroupBuilder<'_> {
         let timeline = self.timeline;
         let is_static = self.spec.property("group.instance.id").is_some();
         let threshold_us = self.threshold_us();
-        let (initial, rebalances) = rebalances::of(timeline, is_static);
+        let (initial, rebalances) = rebalances::find_rebalances(timeline, is_static);
         let explainer = PauseExplainer::new(timeline, &rebalances, is_static, self.is_app);
         // Cold brokers delay the first records of the warm-up.
         let long = timeline

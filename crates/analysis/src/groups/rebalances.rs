@@ -17,7 +17,7 @@ const EPOCH_JUMP_MAX: i32 = 1_000;
 const SKEW_US: i64 = 50_000;
 
 /// The generation or epoch with which the group formed, and the rebalances after it.
-pub(super) fn of(
+pub(super) fn find_rebalances(
     timeline: &Timeline,
     is_static: bool,
 ) -> (Option<i32>, Vec<(Rebalance, CauseOrigin)>) {

@@ -26,7 +26,7 @@ impl Scope<'_> {
                 .filter(|group| self.covers(group.engine == APP_ENGINE, has_planned));
             let counts = groups.filter_map(|group| analysis.groups.transactions.get(&group.name));
             counts
-                .map(|counts| of_transactions(metric, counts))
+                .map(|counts| transaction_value(metric, counts))
                 .collect::<Result<_, _>>()?
         } else {
             let has_planned = !analysis.settings.consumer_groups().is_empty();
@@ -71,7 +71,7 @@ impl Scope<'_> {
                 !matches!(metric, OutputDuplicated | OutputLost) || has_output(&group.name)
             });
             let value = |(group, totals): (&ConsumerGroup, _)| match (
-                of_group(metric, group, totals),
+                group_value(metric, group, totals),
                 analysis.apps.process(&group.name),
             ) {
                 (Err(why), Some(app)) if metric == Skipped && is_whole_run => {
@@ -112,7 +112,7 @@ impl Scope<'_> {
     }
 }
 
-fn of_transactions(metric: GroupMetric, counts: &TransactionCounts) -> Result<f64, Unknown> {
+fn transaction_value(metric: GroupMetric, counts: &TransactionCounts) -> Result<f64, Unknown> {
     Ok(count(match metric {
         Committed => counts.committed,
         Aborted => counts.aborted,
@@ -124,7 +124,7 @@ fn of_transactions(metric: GroupMetric, counts: &TransactionCounts) -> Result<f6
     }))
 }
 
-fn of_group(
+fn group_value(
     metric: GroupMetric,
     group: &ConsumerGroup,
     totals: &GroupTotals,

@@ -14,7 +14,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
         .iter()
         .any(|problem| matches!(problem.kind, Kind::Hang | Kind::Failed))
         || findings.errors().is_some();
-    problems.extend(findings.apps.iter().filter_map(of_app));
+    problems.extend(findings.apps.iter().filter_map(app_lag));
     for group in &findings.consumer_groups {
         let Some(effect) = group.growing_lag.clone() else {
             continue;
@@ -44,7 +44,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     }
 }
 
-fn of_app(app: &App) -> Option<Problem> {
+fn app_lag(app: &App) -> Option<Problem> {
     let name = &app.name;
     if let Some((partition, offset)) = &app.held_offset {
         let effect = format!(

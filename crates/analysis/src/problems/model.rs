@@ -67,7 +67,7 @@ pub struct Problem {
     pub effect: String,
     /// The step during which it happened, unless the effect names it.
     pub step: Option<ProblemObservation>,
-    /// The most telling first.
+    /// The most informative first.
     pub observations: Vec<ProblemObservation>,
     /// `None` without a proof.
     pub cause: Option<String>,

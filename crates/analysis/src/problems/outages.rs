@@ -216,7 +216,7 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
         let mut clients = vec![client];
         let others = outages.extract_if(.., |(_, other)| is_same(other));
         clients.extend(others.map(|(client, _)| client));
-        added.push(of_outage(clients, &longest));
+        added.push(outage_problem(clients, &longest));
     }
     add_slowest_record(&mut added, findings);
     problems.append(&mut added);
@@ -269,7 +269,7 @@ fn selected(problems: &[Problem], findings: &Findings) -> Vec<(String, Incident)
     outages
 }
 
-fn of_outage(clients: Vec<String>, incident: &Incident) -> Problem {
+fn outage_problem(clients: Vec<String>, incident: &Incident) -> Problem {
     let is_stall = incident.longest_outage_ms > 0 && !incident.is_partial;
     let length = moment_ms(length_ms(incident));
     let mut effect = match &clients[..] {

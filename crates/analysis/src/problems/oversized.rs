@@ -73,7 +73,7 @@ fn limit(plan: &Scenario, group: &ProducerSpec, key: &ErrorKey, message: &str) -
         return None;
     }
     if group.engine != EngineKind::Librdkafka {
-        return Some(of_topics(plan, group));
+        return Some(describe_topic_limits(plan, group));
     }
     // librdkafka reports its own limit with the brokers' code and message, so the sizes decide.
     let client = SizeLimit::Librdkafka;
@@ -82,14 +82,18 @@ fn limit(plan: &Scenario, group: &ProducerSpec, key: &ErrorKey, message: &str) -
     Some(
         match group.value_bytes_range().map(|sizes| sizes.map(fits)) {
             Some([false, false]) => of_client(client),
-            Some([true, true]) => of_topics(plan, group),
-            _ => format!("{} or {}", of_client(client), of_topics(plan, group)),
+            Some([true, true]) => describe_topic_limits(plan, group),
+            _ => format!(
+                "{} or {}",
+                of_client(client),
+                describe_topic_limits(plan, group)
+            ),
         },
     )
 }
 
 /// The error names no topic and no value, and a step may have changed the limit.
-fn of_topics(plan: &Scenario, group: &ProducerSpec) -> String {
+fn describe_topic_limits(plan: &Scenario, group: &ProducerSpec) -> String {
     let mut limits = Vec::from_iter(group.topics.iter().map(|topic| plan.size_limit_of(topic)));
     limits.dedup();
     match limits[..] {

@@ -22,7 +22,7 @@ pub(super) fn find(findings: &Findings) -> Vec<Problem> {
     let mut problems = Vec::new();
     for flow in &findings.flows {
         for (kind, how) in flow.broken_kinds.iter().zip(&flow.broken) {
-            problems.push(of_flow(flow, *kind, how));
+            problems.push(flow_problem(flow, *kind, how));
         }
         if let Some(duplicated @ 1..) = flow.counts.duplicated
             && !flow.is_exactly_once
@@ -31,14 +31,14 @@ pub(super) fn find(findings: &Findings) -> Vec<Problem> {
                 "{} had more than one output",
                 counted(duplicated as usize, "input")
             );
-            problems.push(of_flow(flow, FindingKind::Duplicated, &how));
+            problems.push(flow_problem(flow, FindingKind::Duplicated, &how));
         }
     }
     for account in &findings.accounts {
         let client = &account.client;
         for (metric, count) in account.harm() {
             if count.at_least > 0 {
-                problems.push(of_client(client, metric, count));
+                problems.push(client_problem(client, metric, count));
             }
         }
     }
@@ -80,7 +80,7 @@ pub(crate) fn uncounted(findings: &Findings) -> Vec<Key> {
     keys
 }
 
-fn of_client(client: &str, metric: MetricId, count: Count) -> Problem {
+fn client_problem(client: &str, metric: MetricId, count: Count) -> Problem {
     let was = if count.at_least == 1 { "was" } else { "were" };
     let (kind, what) = match metric {
         MetricId::Harmed(kind) => (kind, format!("{was} {}", kind.participle())),
@@ -101,7 +101,7 @@ fn of_client(client: &str, metric: MetricId, count: Count) -> Problem {
     }
 }
 
-fn of_flow(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
+fn flow_problem(flow: &Flow, finding_kind: FindingKind, how: &str) -> Problem {
     let findings = Vec::from_iter(
         flow.findings
             .iter()

@@ -23,7 +23,7 @@ const GROWTH_PER_PERIOD: f64 = 0.125;
 
 struct Resource {
     name: &'static str,
-    of: fn(&Sample) -> Option<u64>,
+    read: fn(&Sample) -> Option<u64>,
     growth_min: u64,
     may_be_pooled: bool,
     show: fn(u64) -> String,
@@ -33,28 +33,28 @@ fn resources() -> [Resource; 4] {
     [
         Resource {
             name: "open files",
-            of: |sample| sample.used.open_files,
+            read: |sample| sample.used.open_files,
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: false,
             show: grouped,
         },
         Resource {
             name: "connections",
-            of: |sample| sample.connections,
+            read: |sample| sample.connections,
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: false,
             show: grouped,
         },
         Resource {
             name: "threads",
-            of: |sample| Some(sample.used.threads),
+            read: |sample| Some(sample.used.threads),
             growth_min: LEAK_COUNT_MIN,
             may_be_pooled: true,
             show: grouped,
         },
         Resource {
             name: "of memory",
-            of: |sample| Some(sample.used.rss_bytes),
+            read: |sample| Some(sample.used.rss_bytes),
             growth_min: LEAK_BYTES_MIN,
             may_be_pooled: true,
             show: bytes,
@@ -65,8 +65,8 @@ fn resources() -> [Resource; 4] {
 /// The most before the faults and the least at the end, and whether that is a leak. `None` unless
 /// it has grown that much.
 fn growth(resource: &Resource, before: &[Sample], after: &[Sample]) -> Option<(u64, u64, bool)> {
-    let least = |samples: &[Sample]| samples.iter().map(resource.of).min().flatten();
-    let from = before.iter().filter_map(resource.of).max()?;
+    let least = |samples: &[Sample]| samples.iter().map(resource.read).min().flatten();
+    let from = before.iter().filter_map(resource.read).max()?;
     let to = least(&after[after.len().checked_sub(FINAL_SAMPLES)?..])?;
     if to < LEAK_FACTOR * from || to - from < resource.growth_min {
         return None;
@@ -76,7 +76,7 @@ fn growth(resource: &Resource, before: &[Sample], after: &[Sample]) -> Option<(u
         .filter_map(least)
         .collect();
     // A cache that has filled within the last period does not grow at the very end.
-    let grows_at_end = after.last().and_then(resource.of) > Some(to);
+    let grows_at_end = after.last().and_then(resource.read) > Some(to);
     let keeps_growing = latest_first.windows(2).all(|pair| {
         pair[0].saturating_sub(pair[1]) as f64 >= GROWTH_PER_PERIOD * (to - from) as f64
     });

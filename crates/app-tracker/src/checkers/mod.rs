@@ -117,7 +117,7 @@ pub struct BugEvidence<'a> {
 }
 
 /// The first finding of each kind.
-pub fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
+pub fn find_bugs(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|second| second.second);
     let by_instance = by_instance(
@@ -177,7 +177,7 @@ pub fn warnings(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Vec
 }
 
 /// The bug that one event proves.
-pub fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
+pub fn bug_in_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
     let second = at_us / SECOND_US;
     CHECKERS.iter().find_map(|checker| {
         let Checker::Requests(kind, evidence) = checker else {

@@ -77,7 +77,7 @@ fn evidence<'a>(seconds: &'a [AppSecond], processes: &'a ProcessFacts) -> BugEvi
 }
 
 fn bugs(evidence: &BugEvidence<'_>) -> Vec<BugKind> {
-    of(evidence).iter().map(|bug| bug.bug).collect()
+    find_bugs(evidence).iter().map(|bug| bug.bug).collect()
 }
 
 #[test]
@@ -320,7 +320,10 @@ fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
 
 /// A run of 60 s with its only step at 10 s. `used` gives the resources and whether it works, for
 /// each second.
-fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)]) -> Vec<BugKind> {
+fn process_bugs(
+    used: impl Fn(u64) -> (Resources, bool),
+    others: &[(i64, AppEvent)],
+) -> Vec<BugKind> {
     let mut facts = ProcessFacts::default();
     let mut seconds = Vec::new();
     let mut cpu_us = 0;
@@ -462,7 +465,7 @@ fn a_leak_is_distinguished_from_a_pool_a_cache_and_a_backlog() {
     ];
     for (name, used, is_leak) in rows {
         assert_eq!(
-            of_process(|second| (used(second), true), &[]),
+            process_bugs(|second| (used(second), true), &[]),
             Vec::from_iter(is_leak.then_some(BugKind::Leak)),
             "{name}"
         );
@@ -491,7 +494,7 @@ fn a_busy_process_spins_only_if_it_moves_no_records_and_was_not_always_busy() {
             }
         };
         assert_eq!(
-            of_process(used, &[]),
+            process_bugs(used, &[]),
             Vec::from_iter(is_spin.then_some(BugKind::Spin)),
             "{busy:?}"
         );
@@ -527,7 +530,8 @@ fn an_injected_fault_explains_a_rebalance_unless_it_is_a_short_delay() {
             ]
         });
         assert_eq!(
-            of_process(|_| (USUAL, true), events.as_flattened()).contains(&BugKind::RebalanceLoop),
+            process_bugs(|_| (USUAL, true), events.as_flattened())
+                .contains(&BugKind::RebalanceLoop),
             is_loop
         );
     }
@@ -552,13 +556,13 @@ fn a_group_must_settle_but_may_take_several_rebalances_to_do_so() {
             )
         }));
         assert_eq!(
-            of_process(|_| (USUAL, true), &rebalances),
+            process_bugs(|_| (USUAL, true), &rebalances),
             Vec::from_iter(is_loop.then_some(BugKind::RebalanceLoop)),
             "{times:?}"
         );
         let rejoins = Vec::from_iter(times.iter().map(|second| (*second, AppEvent::Rejoined)));
         assert_eq!(
-            of_process(|_| (USUAL, true), &rejoins).contains(&BugKind::RebalanceLoop),
+            process_bugs(|_| (USUAL, true), &rejoins).contains(&BugKind::RebalanceLoop),
             is_loop,
             "{times:?}"
         );
@@ -574,7 +578,7 @@ fn a_process_that_is_killed_after_its_grace_period_is_a_bug_unless_the_run_has_e
             is_at_end,
         };
         assert_eq!(
-            of_process(|_| (USUAL, true), &[(25, kill)]),
+            process_bugs(|_| (USUAL, true), &[(25, kill)]),
             Vec::from_iter((!is_at_end).then_some(BugKind::NoExit))
         );
     }
@@ -595,7 +599,7 @@ fn a_process_that_is_always_runnable_spins_with_little_cpu_time() {
             )
         };
         assert_eq!(
-            of_process(used, &[]),
+            process_bugs(used, &[]),
             Vec::from_iter(is_spin.then_some(BugKind::Spin))
         );
     }

@@ -64,7 +64,7 @@ fn call(ms: u64, api: i16, body: Body) -> Call {
     }
 }
 
-fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {
+fn partition_reply(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {
     PartitionReply {
         partition,
         error,
@@ -84,7 +84,7 @@ fn reply_with(partition: PartitionReply) -> Reply {
 }
 
 fn result(error: Option<ErrorCode>) -> Reply {
-    reply_with(of_partition(partition(), error))
+    reply_with(partition_reply(partition(), error))
 }
 
 fn commit(offset: i64) -> Body {

@@ -26,7 +26,7 @@ impl Script {
                 }),
             ),
         );
-        self.respond(ms, 1, &call, &reply_with(of_partition(partition, None)));
+        self.respond(ms, 1, &call, &reply_with(partition_reply(partition, None)));
     }
 
     fn poll_log(&mut self, ms: u64, id: u128, log: std::ops::Range<i64>) {

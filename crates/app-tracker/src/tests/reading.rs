@@ -72,7 +72,7 @@ impl Script {
             offset: end,
             data_end: end,
             records: offsets.count() as u64,
-            ..of_partition(partition, None)
+            ..partition_reply(partition, None)
         };
         self.respond(ms, 1, &call, &reply_with(reply));
     }
@@ -422,7 +422,7 @@ fn offsets_are_jumped_over_only_if_no_response_holds_them() {
             let reply = PartitionReply {
                 offset: Some(50),
                 records: 40,
-                ..of_partition(partition(), None)
+                ..partition_reply(partition(), None)
             };
             script.respond(40, 1, &earlier, &reply_with(reply));
         }
@@ -464,7 +464,7 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
             let lookup = script.request(2, call(25, ApiKey::OffsetFetch as i16, Body::Other));
             let without_offset = PartitionReply {
                 offset: None,
-                ..of_partition(partition(), None)
+                ..partition_reply(partition(), None)
             };
             script.respond(25, 2, &lookup, &reply_with(without_offset));
         }
@@ -653,7 +653,7 @@ fn a_grace_period_that_is_too_short_to_judge_an_open_transaction_gives_no_pass()
                 offset: end,
                 data_end: end,
                 records: stable.abs_diff(from),
-                ..of_partition(partition(), None)
+                ..partition_reply(partition(), None)
             };
             script.respond(ms, 1, &call, &reply_with(reply));
             if ms % 5_000 == 0 {

@@ -61,7 +61,7 @@ impl Script {
             &call,
             &reply_with(PartitionReply {
                 rejected: rejected.to_vec(),
-                ..of_partition(partition(), error)
+                ..partition_reply(partition(), error)
             }),
         );
     }
@@ -214,7 +214,7 @@ fn fetching_on_after_the_last_commit_of_a_rebalance_repeats_records() {
         let records = PartitionReply {
             records: 10,
             offset: Some(10),
-            ..of_partition(partition(), None)
+            ..partition_reply(partition(), None)
         };
         script.respond(100, 1, &fetch, &reply_with(records));
         script.exchange(

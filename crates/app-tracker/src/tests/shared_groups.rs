@@ -8,7 +8,7 @@ use chaos_kafka::admin::GroupView;
 
 const OTHER: &str = "other";
 
-fn of_topic(topic: &str, index: i32) -> TopicPartition {
+fn topic_partition(topic: &str, index: i32) -> TopicPartition {
     TopicPartition {
         topic: topic.into(),
         ..orders(index)
@@ -69,7 +69,7 @@ fn hangs(turn: impl FnMut(&mut Script, u64)) -> bool {
 fn a_partition_belongs_to_another_member_only_if_it_is_assigned_to_that_member() {
     for (assigned, expected) in [
         (Some(orders(1)), false),
-        (Some(of_topic("payments", 1)), true),
+        (Some(topic_partition("payments", 1)), true),
         (Some(orders(2)), true),
         (None, true),
     ] {
@@ -174,7 +174,7 @@ fn the_assignments_of_a_classic_group_lack_the_prefix_of_its_namespace() {
     };
     for (topic, expected) in [("ders", false), ("orders", true)] {
         let turn = |script: &mut Script, ms| {
-            script.describe(ms, "billing", &[(OTHER, Some(of_topic(topic, 1)))]);
+            script.describe(ms, "billing", &[(OTHER, Some(topic_partition(topic, 1)))]);
         };
         assert_eq!(hangs_with(&settings, turn), expected, "{topic}");
     }

@@ -90,7 +90,7 @@ impl Script {
         let content = Content::Partitions(vec![PartitionReply {
             rejected: rejected.to_vec(),
             offset,
-            ..of_partition(partition(), error)
+            ..partition_reply(partition(), error)
         }]);
         let messages = Vec::from_iter(error.map(|code| (code, "too\nlarge".into())));
         self.respond(
@@ -336,7 +336,7 @@ fn only_offsets_that_were_received_before_are_refetched() {
         let reply = PartitionReply {
             offset: Some(end),
             records: 10,
-            ..of_partition(partition(), None)
+            ..partition_reply(partition(), None)
         };
         script.respond(100, 1, &call, &reply_with(reply));
     }

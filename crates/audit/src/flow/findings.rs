@@ -203,7 +203,7 @@ impl PendingExamples {
         entry: &RecordEntry<'_>,
         findings: &mut [FlowFinding],
     ) -> ControlFlow<()> {
-        let slot = ids::of_input(&self.source, self.printer.seed, partition, entry)
+        let slot = ids::input_id(&self.source, self.printer.seed, partition, entry)
             .and_then(|id| self.inputs.find(id));
         for finding in slot
             .and_then(|slot| self.wanted.remove(&slot))
@@ -224,7 +224,7 @@ impl PendingExamples {
 
     /// The same for a line of a command's output.
     pub fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
-        let slot = ids::of_input_line(&self.source, line).and_then(|id| self.inputs.find(id));
+        let slot = ids::input_line_id(&self.source, line).and_then(|id| self.inputs.find(id));
         for finding in slot
             .and_then(|slot| self.wanted.remove(&slot))
             .unwrap_or_default()

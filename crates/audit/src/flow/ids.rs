@@ -130,7 +130,7 @@ pub fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
     }
 }
 
-pub(super) fn of_input(
+pub(super) fn input_id(
     source: &IdSource,
     seed: u64,
     partition: &TopicPartition,
@@ -142,7 +142,7 @@ pub(super) fn of_input(
     }
 }
 
-pub(super) fn of_output(
+pub(super) fn find_output_ids(
     source: &IdSource,
     seed: u64,
     partition: &TopicPartition,
@@ -152,7 +152,7 @@ pub(super) fn of_output(
     match source {
         IdSource::Generated => generated_ids(seed, entry, &mut |id| found(Id::Generated(id))),
         _ => {
-            if let Some(item) = of_input(source, seed, partition, entry) {
+            if let Some(item) = input_id(source, seed, partition, entry) {
                 found(item);
             }
         }
@@ -168,7 +168,7 @@ pub(super) fn named_in_line<'a>(source: &IdSource, line: &'a [u8]) -> Option<Cow
     }
 }
 
-pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
+pub(super) fn find_line_ids(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
     match source {
         IdSource::Generated => {
             for item in RecordId::all_in(line).map(Id::Generated) {
@@ -184,9 +184,9 @@ pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id))
 }
 
 /// The ID of an input that a command has printed.
-pub(super) fn of_input_line(source: &IdSource, line: &[u8]) -> Option<Id> {
+pub(super) fn input_line_id(source: &IdSource, line: &[u8]) -> Option<Id> {
     let mut first = None;
-    of_line(source, line, &mut |id| _ = first.get_or_insert(id));
+    find_line_ids(source, line, &mut |id| _ = first.get_or_insert(id));
     first
 }
 
@@ -194,7 +194,7 @@ pub(super) fn of_input_line(source: &IdSource, line: &[u8]) -> Option<Id> {
 /// run can generate.
 pub fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
     let mut is_stale = false;
-    of_line(source, line, &mut |id| match id {
+    find_line_ids(source, line, &mut |id| match id {
         Id::Generated(id) => is_stale |= id.author.has_seed(seed),
         Id::Named(hash) => {
             named.insert(hash);

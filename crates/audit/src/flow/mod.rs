@@ -140,7 +140,7 @@ impl FlowCheck {
             self.tally.poison += 1;
             return ControlFlow::Continue(());
         }
-        let Some(id) = ids::of_input(&self.setup.spec.input_id, self.setup.seed, partition, entry)
+        let Some(id) = ids::input_id(&self.setup.spec.input_id, self.setup.seed, partition, entry)
         else {
             self.tally.without_id += 1;
             return ControlFlow::Continue(());
@@ -163,7 +163,7 @@ impl FlowCheck {
         if line.trim_ascii().is_empty() || self.inputs.is_full() {
             return;
         }
-        let Some(id) = ids::of_input_line(&self.setup.spec.input_id, line) else {
+        let Some(id) = ids::input_line_id(&self.setup.spec.input_id, line) else {
             self.tally.without_id += 1;
             return;
         };
@@ -217,7 +217,7 @@ impl FlowCheck {
         entry: &RecordEntry<'_>,
     ) {
         let seed = self.setup.seed;
-        self.look_up(|found| ids::of_output(source, seed, partition, entry, found));
+        self.look_up(|found| ids::find_output_ids(source, seed, partition, entry, found));
     }
 
     pub fn output(
@@ -293,7 +293,7 @@ impl FlowCheck {
             return;
         }
         self.tally.outputs += 1;
-        self.look_up(|found| ids::of_line(source, line, found));
+        self.look_up(|found| ids::find_line_ids(source, line, found));
         if self.named.is_empty() {
             self.tally.without_input += 1;
             self.findings.add_output(None, || Example {

@@ -91,12 +91,12 @@ impl Definition {
             .model(&files, &services)
             .await
             .map_err(Unusable::Definition)?;
-        let labels = labels::of_run(run, &Owner::current());
+        let labels = labels::run_labels(run, &Owner::current());
         let mut private =
             file::private_model(&original, spec, &labels).map_err(Unusable::Definition)?;
         mounts::make_private(&mut private, spec, directory, &labels)
             .map_err(Unusable::Definition)?;
-        let inline_files = inline::of_service(&compose, &private, &spec.service)
+        let inline_files = inline::inline_files(&compose, &private, &spec.service)
             .await
             .map_err(Unusable::Definition)?;
         let declared = secrets::read(&compose, &private)

@@ -14,7 +14,7 @@ pub(super) struct InlineFile {
     owner: [u64; 2],
 }
 
-pub(super) async fn of_service(
+pub(super) async fn inline_files(
     compose: &Compose,
     model: &Value,
     service: &str,

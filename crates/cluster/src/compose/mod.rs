@@ -198,7 +198,7 @@ impl Project {
             for name in (0..NAMED_ADDRESSES)
                 .map(|number| format!("{}-address-{number}", self.run.network_name()))
             {
-                let labels = Some(labels::of_run(&self.run, &Owner::current()));
+                let labels = Some(labels::run_labels(&self.run, &Owner::current()));
                 let created = daemon.client().create_network(NetworkCreateRequest {
                     name: name.clone(),
                     labels,

@@ -141,7 +141,7 @@ pub(super) async fn inspect(
     run: &RunId,
     service: &str,
 ) -> Result<ContainerInspectResponse, String> {
-    let all = inventory::of_run(daemon, run.as_str())
+    let all = inventory::objects_of_run(daemon, run.as_str())
         .await
         .map_err(|error| error.to_string())?
         .containers;
@@ -261,7 +261,7 @@ pub(super) fn secrets(command: Option<&[String]>, environment: Option<&[String]>
         .into_iter()
         .flatten()
         .filter_map(|variable| variable.split_once('='));
-    secret::of_invocation(
+    secret::secrets_in_invocation(
         command.unwrap_or_default(),
         &variables
             .map(|(name, value)| (name.to_owned(), value.to_owned()))

@@ -113,9 +113,12 @@ pub fn run_options_at(command: &[String]) -> Option<usize> {
 }
 
 /// `is_own_project` gets the Compose project that the command names, if it names one.
-pub fn of(command: &[String], is_own_project: &dyn Fn(Option<&str>) -> bool) -> Option<Delegation> {
+pub fn find_delegation(
+    command: &[String],
+    is_own_project: &dyn Fn(Option<&str>) -> bool,
+) -> Option<Delegation> {
     if is_engine_client(command) {
-        return of_engine_client(command, is_own_project);
+        return engine_client_delegation(command, is_own_project);
     }
     let has = |wanted: &str| command.iter().any(|word| word == wanted);
     let mut programs = command.iter().map(|word| file_name(word));
@@ -157,7 +160,7 @@ fn requests_gradle_daemon(command: &[String]) -> bool {
     is_requested
 }
 
-fn of_engine_client(
+fn engine_client_delegation(
     command: &[String],
     is_own_project: &dyn Fn(Option<&str>) -> bool,
 ) -> Option<Delegation> {
@@ -226,8 +229,8 @@ fn a_command_is_recognised_by_where_it_works() {
     ] {
         let words = Vec::from_iter(command.split(' ').map(str::to_owned));
         let is_own = |project: Option<&str>| project.is_none_or(|name| name == "own");
-        assert_eq!(of(&words, &is_own), expected, "{command}");
+        assert_eq!(find_delegation(&words, &is_own), expected, "{command}");
     }
     let exec = ["docker", "compose", "exec", "db"].map(str::to_owned);
-    assert_eq!(of(&exec, &|_| false), Some(OtherContainer));
+    assert_eq!(find_delegation(&exec, &|_| false), Some(OtherContainer));
 }

@@ -111,7 +111,7 @@ impl Rules {
                 .iter()
                 .any(|allowed| Some(allowed.as_str()) == project)
         };
-        delegation::of(&caller.command, &is_own_project)
+        delegation::find_delegation(&caller.command, &is_own_project)
     }
 }
 

@@ -52,7 +52,7 @@ impl DockerCluster {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
         self.restore_nodes(
-            &inventory::of_run(&self.daemon, self.run.as_str()).await?,
+            &inventory::objects_of_run(&self.daemon, self.run.as_str()).await?,
             options,
         )
         .await?;
@@ -208,7 +208,7 @@ mod tests {
     fn container(extra_labels: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
         let digest = labels::digest(&spec(), false);
         let shared = [(labels::KEEP, keep), (labels::SPEC, digest.as_str())];
-        let mut all = labels::of_run(&RunId::new("r1").unwrap(), owner);
+        let mut all = labels::run_labels(&RunId::new("r1").unwrap(), owner);
         all.extend(
             shared
                 .iter()

@@ -35,7 +35,7 @@ impl DockerCluster {
             image: Some(self.image.clone()),
             entrypoint: Some(vec!["sleep".to_owned()]),
             cmd: Some(vec!["300".to_owned()]),
-            labels: Some(labels::of_run(&self.run, &Owner::current())),
+            labels: Some(labels::run_labels(&self.run, &Owner::current())),
             host_config: Some(HostConfig {
                 volumes_from: Some(vec![container]),
                 network_mode: Some("none".to_owned()),

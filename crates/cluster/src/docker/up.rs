@@ -127,7 +127,7 @@ impl DockerCluster {
                 });
             }
         }
-        if inventory::of_run(&daemon, run.as_str()).await? != RunObjects::default() {
+        if inventory::objects_of_run(&daemon, run.as_str()).await? != RunObjects::default() {
             return Err(ClusterError::RunExists(run.to_string()));
         }
         let image = super::release::obtain_images(&daemon, spec, options).await?;
@@ -188,7 +188,7 @@ impl DockerCluster {
         let began = options.clock.now();
         let ports = wirings.iter().flat_map(Wiring::ports).collect();
         (options.progress)(Progress::PortsChosen { ports });
-        let mut labels = labels::of_run(&self.run, &Owner::current());
+        let mut labels = labels::run_labels(&self.run, &Owner::current());
         labels.insert(labels::KAFKA.to_owned(), spec.kafka.clone());
         labels.insert(labels::IMAGE.to_owned(), self.image.clone());
         labels.insert(

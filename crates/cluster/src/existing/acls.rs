@@ -56,7 +56,7 @@ pub struct StepAccess {
     pub deletes_topic: bool,
 }
 
-fn of_topic(api: ApiKey) -> Option<Operation> {
+fn topic_operation(api: ApiKey) -> Option<Operation> {
     match api {
         ApiKey::CreatePartitions => Some(Alter),
         ApiKey::DeleteRecords => Some(Delete),
@@ -66,7 +66,7 @@ fn of_topic(api: ApiKey) -> Option<Operation> {
     }
 }
 
-fn of_cluster(api: ApiKey) -> Option<Operation> {
+fn cluster_operation(api: ApiKey) -> Option<Operation> {
     match api {
         ApiKey::ElectLeaders | ApiKey::AlterPartitionReassignments => Some(Alter),
         ApiKey::ListPartitionReassignments => Some(Describe),
@@ -267,7 +267,7 @@ impl AclCheck<'_> {
         for step in steps {
             if let Some(topic) = &step.topic {
                 missing.add(
-                    lacks(topic, &step.needs(of_topic)),
+                    lacks(topic, &step.needs(topic_operation)),
                     &Resource::OwnTopics,
                     &step.purpose(),
                 );
@@ -303,12 +303,15 @@ impl AclCheck<'_> {
 
     async fn check_cluster(&self, missing: &mut Missing) -> Result<(), ClusterError> {
         let steps = &self.needs.steps;
-        if steps.iter().any(|step| !step.needs(of_cluster).is_empty()) {
+        if steps
+            .iter()
+            .any(|step| !step.needs(cluster_operation).is_empty())
+        {
             // A user without Describe gets none, and that is right: Alter would imply Describe.
             let allowed = self.admin.cluster_operations().await;
             for step in steps {
                 missing.add(
-                    lacking(allowed, &step.needs(of_cluster)),
+                    lacking(allowed, &step.needs(cluster_operation)),
                     &Resource::Cluster,
                     &step.purpose(),
                 );
@@ -316,10 +319,9 @@ impl AclCheck<'_> {
         }
         // AlterConfigs does not imply Describe, so the reported operations could lack it wrongly.
         let (broker, listener) = self.broker();
-        if let Some(step) = steps
-            .iter()
-            .find(|step| step.topic.is_none() && step.needs(of_topic).contains(&AlterConfigs))
-            && is_denied(self.admin.validate_broker_change(broker, listener).await)?
+        if let Some(step) = steps.iter().find(|step| {
+            step.topic.is_none() && step.needs(topic_operation).contains(&AlterConfigs)
+        }) && is_denied(self.admin.validate_broker_change(broker, listener).await)?
         {
             missing.add(vec![AlterConfigs], &Resource::Cluster, &step.purpose());
         }

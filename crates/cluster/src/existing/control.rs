@@ -56,7 +56,7 @@ pub(super) async fn containers(
 ) -> Result<BTreeMap<BrokerId, NodeContainer>, ClusterError> {
     let mut controls = map.nodes.clone();
     if let Some(project) = &map.compose {
-        for (node, container) in of_project(daemon, project).await? {
+        for (node, container) in project_containers(daemon, project).await? {
             controls
                 .entry(node)
                 .or_insert(NodeControl::Container(container));
@@ -76,7 +76,7 @@ pub(super) async fn containers(
 }
 
 /// The running containers of a Compose project that have a node ID.
-async fn of_project(
+async fn project_containers(
     daemon: &Daemon,
     project: &str,
 ) -> Result<BTreeMap<BrokerId, String>, ClusterError> {

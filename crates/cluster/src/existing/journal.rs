@@ -138,7 +138,7 @@ impl Journal {
             run: run.to_string(),
             cluster_id: cluster_id.to_owned(),
             addresses: addresses.iter().map(ToString::to_string).collect(),
-            owner: labels::of_run(run, &Owner::current()),
+            owner: labels::run_labels(run, &Owner::current()),
             directory: std::env::current_dir().map_err(failed(Path::new(".")))?,
             has_groups,
             path: folder.join(format!("{run}.json")),

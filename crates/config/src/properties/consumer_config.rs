@@ -61,7 +61,7 @@ fn rejection(key: &str, message: impl Into<String>, hint: impl Into<String>) -> 
 
 /// A member's properties in its engine's names. An empty value leaves a property unset, so that a
 /// comparison can switch it off.
-pub fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
+pub fn member_properties(group: &GroupSpec, member: u32) -> BTreeMap<String, String> {
     let set = group
         .config
         .keys()
@@ -133,7 +133,7 @@ pub fn validate(
         ));
     }
     if group.uses_consumer_protocol() {
-        found.extend(of_consumer_protocol(group, kafka));
+        found.extend(consumer_protocol_rejections(group, kafka));
         if let Some(assignor) = group.property(REMOTE_ASSIGNOR)
             && !REMOTE_ASSIGNORS.contains(&assignor.to_ascii_lowercase().as_str())
             && !brokers.contains_key("group.consumer.assignors")
@@ -145,12 +145,12 @@ pub fn validate(
             ));
         }
     } else {
-        found.extend(of_classic(group, brokers));
+        found.extend(classic_protocol_rejections(group, brokers));
     }
     found
 }
 
-fn of_consumer_protocol(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
+fn consumer_protocol_rejections(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
     let replaced = [
         (
             SESSION_TIMEOUT,
@@ -188,7 +188,10 @@ fn of_consumer_protocol(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
     .collect()
 }
 
-fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
+fn classic_protocol_rejections(
+    group: &GroupSpec,
+    brokers: &BTreeMap<String, String>,
+) -> Vec<Rejection> {
     let millis = |key, default: i64| {
         group
             .property(key)

@@ -185,7 +185,7 @@ impl Scope {
 }
 
 /// The properties that take effect in a group of producers or consumers.
-pub fn of_client(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
+pub fn client_properties(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut properties = merged(fields, scope, context);
     drop_those_of_other_clients(fields, scope, &mut properties);
     warn_of_other_releases(fields, scope, context.kafka, &properties);

@@ -10,7 +10,7 @@ use crate::evidence::{failed, responded};
 use chaos_common::clock::{Clock, Moment};
 use chaos_common::ids::BrokerId;
 use chaos_kafka::admin::{AdminError, Caller, ClusterView, ErrorCode};
-use chaos_kafka::net::failed::of_rpc;
+use chaos_kafka::net::failed::rpc_stage;
 use chaos_recording::evidence::{
     Evidence, Observation, Observations, Signal, Source, WAITING_AFTER,
 };
@@ -144,7 +144,7 @@ impl<'a> BrokerEvidence<'a> {
 
     fn connection_failed(self, error: &AdminError, was_connected: bool) {
         if let AdminError::Rpc(error) = error
-            && let Some(at) = of_rpc(error, was_connected)
+            && let Some(at) = rpc_stage(error, was_connected)
         {
             self.add(failed(at), 1, Duration::ZERO, || error.to_string());
         }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::evidence::of_warnings;
+use crate::evidence::warning_observations;
 use crate::generator::Generator;
 use crate::java::clock_offset::moment;
 use crate::java::driver::DriverError;
@@ -151,7 +151,7 @@ impl LineCollector {
         self.recorder.observe(
             line.observations
                 .into_iter()
-                .chain(of_warnings(line.warnings))
+                .chain(warning_observations(line.warnings))
                 .collect(),
         );
         self.process = line.process.or(self.process);

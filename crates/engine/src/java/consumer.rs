@@ -7,7 +7,7 @@ use super::driver::{DriverError, JavaDriver};
 use super::{HEAP_BASE_BYTES, HEAP_BYTES_MAX, launch, settings};
 use crate::consumers::ConsumerState;
 use crate::consumers::metrics::Arrival;
-use crate::evidence::of_warnings;
+use crate::evidence::warning_observations;
 use crate::{EngineError, Stage};
 use chaos_cluster::RunId;
 use chaos_cluster::guest::GuestRemover;
@@ -126,7 +126,7 @@ impl JavaConsumer {
             evidence.add_all(
                 line.observations
                     .into_iter()
-                    .chain(of_warnings(line.warnings)),
+                    .chain(warning_observations(line.warnings)),
             );
             metrics.throttled(line.throttle.unwrap_or(0));
         }

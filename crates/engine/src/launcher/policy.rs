@@ -100,7 +100,7 @@ pub fn check(plan: &Scenario, cluster: &[HostPort]) -> Result<(), EngineError> {
         let has_project = plan.apps.iter().any(|app| app.compose.is_some())
             && !program.env.contains_key("COMPOSE_PROJECT_NAME");
         let is_own_project = |named: Option<&str>| has_project && named.is_none();
-        if let Some(delegation) = delegation::of(&program.command, &is_own_project) {
+        if let Some(delegation) = delegation::find_delegation(&program.command, &is_own_project) {
             return Err(refused(format!("it {}", delegation.describe())));
         }
     }

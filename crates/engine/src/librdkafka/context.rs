@@ -344,7 +344,7 @@ impl ProducerContext for Context {
                     .rdkafka_error_code()
                     .unwrap_or(rdkafka::types::RDKafkaErrorCode::Fail);
                 self.evidence.lock().error(error, "");
-                let outcome = outcome::of_error(code, message.partition());
+                let outcome = outcome::outcome_of_error(code, message.partition());
                 self.failed(
                     message.topic(),
                     message.partition(),

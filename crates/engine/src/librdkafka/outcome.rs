@@ -11,7 +11,7 @@ use chaos_kafka::wire::error::ErrorCode;
 use chaos_member::librdkafka_errors::error_name;
 
 /// The outcome of a record that was not acknowledged.
-pub(super) fn of_error(code: Code, partition: i32) -> Outcome {
+pub(super) fn outcome_of_error(code: Code, partition: i32) -> Outcome {
     let failure = failure(code);
     if partition < 0 || certainly_not_written(code) {
         Outcome::Failed(failure)
@@ -83,7 +83,7 @@ mod tests {
             (Code::KafkaStorageError, 3, false),
         ] {
             assert_eq!(
-                matches!(of_error(code, partition), Outcome::Failed(_)),
+                matches!(outcome_of_error(code, partition), Outcome::Failed(_)),
                 failed,
                 "{code:?}"
             );

@@ -76,7 +76,7 @@ impl Group {
                 .collect_tree::<BTreeMap<_, _>>()
         };
         let mut consumer = with_connection(vec![("group.id", self.id.clone())]);
-        consumer.extend(consumer_config::of_member(&self.spec, member));
+        consumer.extend(consumer_config::member_properties(&self.spec, member));
         let mut producer = vec![("enable.idempotence", "true".to_owned())];
         if let Some(spec) = transaction {
             producer.extend([

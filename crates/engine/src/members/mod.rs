@@ -110,8 +110,9 @@ impl Workload for Groups<'_> {
             }
             #[cfg(feature = "librdkafka")]
             if spec.engine == EngineKind::Librdkafka {
-                let config =
-                    chaos_member::program::consumer_config(&consumer_config::of_member(spec, 0));
+                let config = chaos_member::program::consumer_config(
+                    &consumer_config::member_properties(spec, 0),
+                );
                 config
                     .create::<rdkafka::consumer::BaseConsumer>()
                     .map_err(|error| rejected(error.to_string()))?;

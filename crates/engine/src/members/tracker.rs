@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::PAUSE_MIN;
 use super::evidence::GroupEvidence;
 use super::partition::{Partition, Silence};
-use crate::evidence::of_warnings;
+use crate::evidence::warning_observations;
 use crate::offset_poller::{Ends, STALE_AFTER};
 use chaos_audit::consumed::{GroupHistory, PartitionHistory, ProcessedRange};
 use chaos_common::clock::Moment;
@@ -292,8 +292,12 @@ impl GroupTracker {
                 observations,
                 warnings,
             } => {
-                self.evidence
-                    .add(at, observations.into_iter().chain(of_warnings(warnings)));
+                self.evidence.add(
+                    at,
+                    observations
+                        .into_iter()
+                        .chain(warning_observations(warnings)),
+                );
             }
             MemberEvent::Heartbeat { commit_us } => self.commit_took(at, process, commit_us),
             MemberEvent::ShutdownComplete | MemberEvent::Unknown => {}

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::evidence::of_problems;
+use crate::evidence::problem_observations;
 use crate::group::client::{Client, ClientFactory, ClientStatus};
 use crate::recorder::client::ClientRecorder;
 use crate::recorder::supported::SupportedMetrics;
@@ -49,8 +49,8 @@ impl Client for Producer {
             partition_counts: Some(view.partition_counts),
             buffer_free_bytes: Some(view.buffer_free_bytes as u64),
             throttle_ms: obstacles.throttle_ms.into(),
-            observed: of_problems(obstacles.problems),
-            waiting_requests: of_problems(obstacles.waiting_requests),
+            observed: problem_observations(obstacles.problems),
+            waiting_requests: problem_observations(obstacles.waiting_requests),
             held_by_leader: obstacles.memory_by_leader,
             busy_us: Some(self.take_busy_us()),
             unserved: view

@@ -9,7 +9,7 @@ use crate::net::rpc::RpcError;
 use crate::net::security::HandshakeError;
 use crate::net::traffic::api_name;
 
-fn of_handshake(error: &HandshakeError) -> FailedAt {
+fn handshake_stage(error: &HandshakeError) -> FailedAt {
     match error {
         // A broker that stops, or a proxy in front of one, closes connections at any point.
         HandshakeError::TlsClosed(_) | HandshakeError::SaslClosed(_) => FailedAt::Connect,
@@ -32,14 +32,14 @@ fn of_handshake(error: &HandshakeError) -> FailedAt {
 
 /// An error without a more specific cause is `Established`. The caller knows whether the connection
 /// had come that far.
-pub(super) fn of_io(error: &io::Error) -> (FailedAt, String) {
+pub(super) fn io_stage(error: &io::Error) -> (FailedAt, String) {
     let alert = HandshakeError::refusal_in(error);
     match error
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<HandshakeError>())
         .or(alert.as_ref())
     {
-        Some(cause) => (of_handshake(cause), format!("the broker {cause}")),
+        Some(cause) => (handshake_stage(cause), format!("the broker {cause}")),
         None if error.kind() == io::ErrorKind::NotFound => (FailedAt::Lookup, error.to_string()),
         None => (FailedAt::Established, error.to_string()),
     }
@@ -47,12 +47,12 @@ pub(super) fn of_io(error: &io::Error) -> (FailedAt, String) {
 
 /// `None` if the error is not a failure of the connection. `was_connected`: the broker had
 /// responded to ApiVersions.
-pub fn of_rpc(error: &RpcError, was_connected: bool) -> Option<FailedAt> {
+pub fn rpc_stage(error: &RpcError, was_connected: bool) -> Option<FailedAt> {
     match error {
         RpcError::Connect { source, .. } if source.kind() == io::ErrorKind::NotFound => {
             Some(FailedAt::Lookup)
         }
-        RpcError::Handshake { source, .. } => Some(of_handshake(source)),
+        RpcError::Handshake { source, .. } => Some(handshake_stage(source)),
         RpcError::TimedOut { doing, .. }
             if was_connected || *doing == api_name(ApiKey::ApiVersions as i16) =>
         {
@@ -104,7 +104,7 @@ mod tests {
             ),
         ];
         for (error, expected, words) in rows {
-            let (at, message) = of_io(&error);
+            let (at, message) = io_stage(&error);
             assert!(
                 at == expected && message.contains(words),
                 "{at:?}: {message}"

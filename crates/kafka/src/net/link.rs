@@ -230,7 +230,7 @@ impl LinkEnd {
 
 impl From<io::Error> for LinkEnd {
     fn from(error: io::Error) -> Self {
-        let cause = failed::of_io(&error);
+        let cause = failed::io_stage(&error);
         match auth_failure_in(&error) {
             Some(failure) => Self::AuthFailed(failure, cause),
             None => Self::Lost(cause),

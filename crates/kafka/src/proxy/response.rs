@@ -87,7 +87,7 @@ fn reply(error_code: i16, content: Content) -> EditResult {
     })
 }
 
-fn of_partition(partition: TopicPartition, error_code: i16, offset: i64) -> PartitionReply {
+fn partition_reply(partition: TopicPartition, error_code: i16, offset: i64) -> PartitionReply {
     let offset = (offset >= 0).then_some(offset);
     PartitionReply {
         partition,
@@ -467,7 +467,7 @@ impl Rewrite<'_, '_> {
         for topic in &mut response.responses {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
             for response in &mut topic.partition_responses {
-                let result = of_partition(
+                let result = partition_reply(
                     partition(&name, response.index),
                     response.error_code,
                     response.base_offset,
@@ -575,7 +575,7 @@ impl Rewrite<'_, '_> {
                 let (records, end) = batch_headers(&log).fold((0, -1), |(sum, _), batch| {
                     (sum + u64::from(batch.records), batch.next_offset)
                 });
-                let result = of_partition(
+                let result = partition_reply(
                     partition(&name, entry.partition_index),
                     entry.error_code,
                     end,
@@ -621,7 +621,7 @@ impl Rewrite<'_, '_> {
                     .fold(0, u64::saturating_add);
                 partitions.push(PartitionReply {
                     records,
-                    ..of_partition(
+                    ..partition_reply(
                         partition(&name, entry.partition_index),
                         entry.error_code,
                         end,
@@ -679,7 +679,7 @@ impl Rewrite<'_, '_> {
         for topic in &response.topics {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
             partitions.extend(topic.partitions.iter().map(|entry| {
-                of_partition(
+                partition_reply(
                     partition(&name, entry.partition_index),
                     entry.error_code,
                     -1,
@@ -758,7 +758,7 @@ impl Rewrite<'_, '_> {
             let name = topic.name.as_str().into();
             let all = topic.partitions.iter();
             partitions.extend(all.map(|entry| {
-                of_partition(
+                partition_reply(
                     partition(&name, entry.partition_index),
                     entry.error_code,
                     entry.committed_offset,
@@ -769,7 +769,7 @@ impl Rewrite<'_, '_> {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
             let all = topic.partitions.iter();
             partitions.extend(all.map(|entry| {
-                of_partition(
+                partition_reply(
                     partition(&name, entry.partition_index),
                     entry.error_code,
                     entry.committed_offset,

@@ -15,7 +15,7 @@ pub(crate) type WrittenChange = (Option<ZnodeWrite>, Change);
 /// The changes in the order of their writes. Deletions come first, because an expired session
 /// causes the elections.
 pub fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
-    let mut changes = of_brokers(before, after);
+    let mut changes = broker_changes(before, after);
     if let Some((node, write)) = after.controller
         && after.controller != before.controller
     {
@@ -29,15 +29,19 @@ pub fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     {
         match (before.topics.get(name), after.topics.get(name)) {
             (Some(was), Some(is)) if Arc::ptr_eq(was, is) => {}
-            (was, is) => changes.extend(of_topic(name, was.map(Arc::as_ref), is.map(Arc::as_ref))),
+            (was, is) => changes.extend(topic_changes(
+                name,
+                was.map(Arc::as_ref),
+                is.map(Arc::as_ref),
+            )),
         }
     }
-    changes.extend(of_configs(before, after));
+    changes.extend(config_changes(before, after));
     changes.order_by_key(|(write, _)| *write);
     changes
 }
 
-fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
+fn broker_changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let has = |metadata: &Metadata, broker: &Broker| {
         metadata
             .brokers
@@ -74,7 +78,7 @@ fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
         .collect()
 }
 
-fn of_topic(
+fn topic_changes(
     name: &TopicName,
     before: Option<&TopicZnodes>,
     after: Option<&TopicZnodes>,
@@ -134,7 +138,7 @@ fn of_topic(
     changes
 }
 
-fn of_configs(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
+fn config_changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = Vec::new();
     for (resource, config) in &after.configs {
         let (is, write) = config.as_ref();

@@ -124,7 +124,7 @@ pub fn mask_command(command: &[String]) -> Vec<String> {
 }
 
 /// The secrets in a command and its environment.
-pub fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
+pub fn secrets_in_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
     let mut all = Vec::new();
     let mut arguments = Arguments::default();
     for (previous, word) in with_previous(command) {
@@ -511,7 +511,7 @@ mod tests {
             ("MODE".to_owned(), "fast".to_owned()),
         ]);
         assert_eq!(
-            of_invocation(&command, &env),
+            secrets_in_invocation(&command, &env),
             ["one", "two", "three", "four"]
         );
         assert_eq!(
@@ -577,7 +577,7 @@ mod tests {
         ]
         .map(str::to_owned);
         assert_eq!(
-            of_invocation(&command, &BTreeMap::new()),
+            secrets_in_invocation(&command, &BTreeMap::new()),
             ["one", "two", "Bearer three"]
         );
     }
@@ -596,7 +596,7 @@ mod tests {
         ]
         .map(str::to_owned);
         assert_eq!(
-            of_invocation(&command, &BTreeMap::new()),
+            secrets_in_invocation(&command, &BTreeMap::new()),
             ["one", "two", "three"]
         );
         let masked = [
@@ -622,7 +622,10 @@ mod tests {
             "sshpass", "-p", "one", "ssh", "-p", "22", "db", "mysql", "-uapp", "-ptwo",
         ]
         .map(str::to_owned);
-        assert_eq!(of_invocation(&command, &BTreeMap::new()), ["one", "two"]);
+        assert_eq!(
+            secrets_in_invocation(&command, &BTreeMap::new()),
+            ["one", "two"]
+        );
         let masked = [
             "sshpass", "-p", "***", "ssh", "-p", "22", "db", "mysql", "-uapp", "-p***",
         ];

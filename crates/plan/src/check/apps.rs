@@ -65,7 +65,7 @@ pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
         .text("directory")
         .map(|directory| directory.value.to_owned());
     Program {
-        secrets: secret::of_invocation(&command, &env),
+        secrets: secret::secrets_in_invocation(&command, &env),
         command,
         env,
         directory,

@@ -241,7 +241,7 @@ fn control(fields: &Fields<'_>) -> NodeControl {
     let secrets = commands
         .values()
         .chain([&shell])
-        .flat_map(|words| secret::of_invocation(words, &BTreeMap::new()))
+        .flat_map(|words| secret::secrets_in_invocation(words, &BTreeMap::new()))
         .collect();
     object_name(fields, "container").map_or(
         NodeControl::Commands {

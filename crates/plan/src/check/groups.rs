@@ -39,7 +39,7 @@ pub(super) fn read(
         .choice("engine")
         .and_then(EngineKind::of_name)
         .unwrap_or(EngineKind::Librdkafka);
-    let properties = properties::of_client(fields, Scope::Consumer(engine), context);
+    let properties = properties::client_properties(fields, Scope::Consumer(engine), context);
     let mut topics = super::consumers::topics(fields, plan_state);
     topics.sort();
     topics.dedup();

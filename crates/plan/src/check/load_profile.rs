@@ -16,14 +16,14 @@ pub(super) fn read(
     fields: &Fields<'_>,
     record: Option<&Fields<'_>>,
 ) -> LoadProfile {
-    let of_record = record
-        .map(|record| of_record(group, record))
+    let record_profile = record
+        .map(|record| record_profile(group, record))
         .unwrap_or_default();
     LoadProfile {
         schedule: schedule(group, fields),
         records: fields.integer("records"),
         has_backpressure: has_backpressure(group, fields),
-        ..of_record
+        ..record_profile
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) fn per_topic(fields: &Fields<'_>) -> Option<NonZeroU32> {
     NonZeroU32::new(fields.integer("per-topic")?.try_into().ok()?)
 }
 
-fn of_record(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
+fn record_profile(group: &ProducerSpec, record: &Fields<'_>) -> LoadProfile {
     let reject = |key: &str, message: String, hint: &str| {
         record
             .problems

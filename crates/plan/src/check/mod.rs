@@ -316,7 +316,7 @@ fn file_settings(
 }
 
 /// The problems of a file that has only `[[node]]` tables.
-pub(super) fn of_node_tables(tree: &DeTable<'_>) -> Vec<Problem> {
+pub(super) fn node_table_problems(tree: &DeTable<'_>) -> Vec<Problem> {
     let problems = Collector::default();
     existing::node_map(&Fields::new(&NODES_FILE, tree, 0..0, &problems), None);
     problems.into_sorted()

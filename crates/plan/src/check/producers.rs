@@ -70,7 +70,7 @@ fn group(
         active,
         ramp: ramp(active, fields),
         config: config(
-            &properties::of_client(fields, Scope::Producer(engine), context),
+            &properties::client_properties(fields, Scope::Producer(engine), context),
             engine,
             plan_state,
         ),

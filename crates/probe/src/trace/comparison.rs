@@ -129,7 +129,7 @@ pub(super) fn partitions<'a>(
 ) -> impl Iterator<Item = ComparedPartition<'a>> {
     let (responders, topics) = by_topic(observation, members);
     topics.into_iter().flat_map(move |(name, reported)| {
-        of_topic(observation, name, &grouped(&responders, &reported))
+        compare_topic(observation, name, &grouped(&responders, &reported))
     })
 }
 
@@ -219,7 +219,7 @@ fn grouped<'a>(responders: &[Responder], reported: &TopicViews<'a>) -> Vec<Topic
         .collect()
 }
 
-fn of_topic<'a>(
+fn compare_topic<'a>(
     observation: &TraceRound,
     name: &TopicName,
     groups: &[TopicVersion<'a>],

@@ -40,7 +40,7 @@ impl Report<'_> {
             .and_then(|run| run.load_test.as_ref());
         let about = html! {
             @if let Some(test) = main { (load_test::settings(test)) }
-            (about::of_run(self.first, None))
+            (about::run_details(self.first, None))
         };
         let warnings = [self.option_warnings, &self.first.warnings, &self.warnings].concat();
         let header = html! {

@@ -11,11 +11,11 @@ const PLAN_MAX: usize = 100_000;
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let Some(ms) = content.findings.ended_ms else {
-        return of_run(content.run, Some("not recorded: the run was aborted"));
+        return run_details(content.run, Some("not recorded: the run was aborted"));
     };
     let side = if ms < 0 { "before" } else { "after" };
     let ms = ms.unsigned_abs();
-    of_run(
+    run_details(
         content.run,
         Some(&format!(
             "{}.{:03} s {side} the start of the steady phase",
@@ -25,7 +25,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     )
 }
 
-pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
+pub(crate) fn run_details(run: &RunStarted, ended: Option<&str>) -> Markup {
     let machine = run
         .machine
         .iter()

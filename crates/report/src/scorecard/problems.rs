@@ -33,7 +33,7 @@ struct FaultShare {
 }
 
 /// The worst first. A doubt about a run is among the scorecard's findings instead.
-pub(super) fn of(runs: &[(u32, &RunFile)]) -> Vec<SuiteProblem> {
+pub(super) fn suite_problems(runs: &[(u32, &RunFile)]) -> Vec<SuiteProblem> {
     let mut candidates = Vec::new();
     for &(number, file) in runs {
         let of_apps = file

@@ -99,7 +99,7 @@ impl Scorecard {
                 .collect(),
             unfinished_runs,
             faults: faults.iter().map(|fault| &FAULTS[*fault]).collect(),
-            problems: super::problems::of(&finished),
+            problems: super::problems::suite_problems(&finished),
             apps,
             flows,
             warnings,

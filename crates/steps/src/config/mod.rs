@@ -78,7 +78,7 @@ fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operat
         plan_state.topic(&topic)?;
         let change = change?;
         topics::config(arguments, "set", Severity::Warning, plan_state);
-        return Some(of_topic(&topic.value.into(), &change));
+        return Some(topic_operation(&topic.value.into(), &change));
     }
     let target = targets::read(arguments, plan_state)?;
     let span = arguments.span_of("broker");
@@ -97,7 +97,7 @@ fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operat
     }
     let change = change?;
     dynamic::warn_of_static(arguments, plan_state);
-    Some(of_broker(&target, &change))
+    Some(broker_operation(&target, &change))
 }
 
 fn change(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<PropertyChange> {
@@ -167,7 +167,7 @@ fn change(arguments: &Fields<'_>, plan_state: &PlanState<'_>) -> Option<Property
     is_valid.then_some(PropertyChange { set, unset })
 }
 
-pub(crate) fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation {
+pub(crate) fn topic_operation(topic: &TopicName, change: &PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
     let operation = Operation::admin(KIND.kind(), topic, format!(": {change}"), call)
         .about(Subject::of_topic(topic, TopicChange::Config));
@@ -178,7 +178,7 @@ pub(crate) fn of_topic(topic: &TopicName, change: &PropertyChange) -> Operation 
     .details(format!("({change})"))
 }
 
-pub(crate) fn of_broker(target: &Target, change: &PropertyChange) -> Operation {
+pub(crate) fn broker_operation(target: &Target, change: &PropertyChange) -> Operation {
     let each = change.clone();
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone()))

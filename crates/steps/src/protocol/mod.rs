@@ -174,7 +174,7 @@ fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operat
     let may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let mut once = match access::fault_named(name, arguments) {
         Some(fault) => access::read((name, fault), group.clone(), arguments, plan_state)?,
-        None => of_requests(name, group.clone(), arguments, plan_state)?,
+        None => request_operation(name, group.clone(), arguments, plan_state)?,
     };
     let Some(duration) = duration else {
         once.may_change_nothing = may_change_nothing;
@@ -187,7 +187,7 @@ fn read(arguments: &Fields<'_>, plan_state: &mut PlanState<'_>) -> Option<Operat
     Some(once.for_a_time(duration, repair))
 }
 
-fn of_requests(
+fn request_operation(
     name: &str,
     group: Option<String>,
     arguments: &Fields<'_>,

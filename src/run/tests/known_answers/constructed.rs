@@ -618,7 +618,7 @@ pub(super) fn a_consumer_group_and_transactions() -> Case {
     }
 }
 
-fn of_app(sample: Sample, at_ms: i64, event: AppEvent) -> Sample {
+fn with_app_event(sample: Sample, at_ms: i64, event: AppEvent) -> Sample {
     sample.at(
         at_ms,
         Event::App(Box::new(AppEnvelope {
@@ -635,7 +635,7 @@ fn copying(failing: &[i64]) -> Recording {
         run.plan_text = format!("{PLAN}[[apps]]\nname = 'app'\ncommand = ['true']\n");
         APP_ENGINE.clone_into(&mut run.groups[1].engine);
     });
-    sample = of_app(
+    sample = with_app_event(
         sample,
         -2_000,
         AppEvent::Started {
@@ -644,7 +644,7 @@ fn copying(failing: &[i64]) -> Recording {
             has_history: false,
         },
     );
-    sample = of_app(
+    sample = with_app_event(
         sample,
         -2_000,
         AppEvent::Process {
@@ -652,7 +652,7 @@ fn copying(failing: &[i64]) -> Recording {
             state: chaos_recording::apps::ProcessState::Running,
         },
     );
-    sample = of_app(
+    sample = with_app_event(
         sample,
         -2_000,
         AppEvent::Input {
@@ -660,7 +660,7 @@ fn copying(failing: &[i64]) -> Recording {
         },
     );
     if !failing.is_empty() {
-        sample = of_app(
+        sample = with_app_event(
             sample,
             -2_000,
             AppEvent::Group(GroupUse {
@@ -694,7 +694,7 @@ fn copying(failing: &[i64]) -> Recording {
             ..WireCounts::default()
         };
         let at_ms = (second + 1) * 1_000;
-        sample = of_app(
+        sample = with_app_event(
             sample,
             at_ms,
             AppEvent::Second(Box::new(AppSecond {
@@ -709,7 +709,7 @@ fn copying(failing: &[i64]) -> Recording {
             unread: Some(30 * elapsed),
             ..Progress::default()
         };
-        sample = of_app(sample, at_ms, AppEvent::Progress(progress));
+        sample = with_app_event(sample, at_ms, AppEvent::Progress(progress));
     }
     let resumed = Resumed {
         instance: 0,
@@ -725,7 +725,7 @@ fn copying(failing: &[i64]) -> Recording {
         reprocessed: Some(70),
         ..AppAudit::default()
     };
-    sample = of_app(
+    sample = with_app_event(
         sample,
         5_000,
         AppEvent::Rebalance {
@@ -733,8 +733,8 @@ fn copying(failing: &[i64]) -> Recording {
             took_us: 1_000,
         },
     );
-    sample = of_app(sample, 6_000, AppEvent::Resumed(resumed));
-    sample = of_app(
+    sample = with_app_event(sample, 6_000, AppEvent::Resumed(resumed));
+    sample = with_app_event(
         sample,
         20_000,
         AppEvent::Rule {
@@ -743,7 +743,7 @@ fn copying(failing: &[i64]) -> Recording {
             fired: 4,
         },
     );
-    sample = of_app(sample, 20_000, AppEvent::Audit(audit));
+    sample = with_app_event(sample, 20_000, AppEvent::Audit(audit));
     recording(
         sample.at(20_000, RunEvent::Flow(Box::new(flow())).into_event()),
         20_000,

@@ -63,7 +63,7 @@ impl Tls {
         };
         let client = |KeyEntry { chain, key }: &KeyEntry| ClientCertificate {
             chain: certificates(chain),
-            key: Secret::new(pem::of_key(key)),
+            key: Secret::new(pem::key_as_pem(key)),
         };
         let trusted = self
             .truststore

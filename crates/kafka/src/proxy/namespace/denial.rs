@@ -26,7 +26,7 @@ pub(super) fn encode<R: Encodable + HeaderVersion>(header: &Header, response: &R
 
 /// A share session with an unknown topic ID can fail with UNKNOWN_SERVER_ERROR, so its requests
 /// never get a placeholder.
-pub(super) fn of_whole_request(api: ApiKey, header: &Header) -> Option<Bytes> {
+pub(super) fn deny_whole_request(api: ApiKey, header: &Header) -> Option<Bytes> {
     match api {
         ApiKey::ShareFetch => encode(
             header,

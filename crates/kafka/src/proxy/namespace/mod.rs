@@ -195,7 +195,7 @@ impl Namespace {
             Access::Forwarded(Names::Own, _) => {
                 let key = key.ok_or("the proxy cannot decode it")?;
                 let (frame, placeholders) = self.confined(&frame, key, version)?;
-                match denial::of_whole_request(key, header).filter(|_| !placeholders.is_empty()) {
+                match denial::deny_whole_request(key, header).filter(|_| !placeholders.is_empty()) {
                     Some(response) => Ok(Admission::Respond(response)),
                     None if key == ApiKey::DescribeTopicPartitions => Ok(Admission::Forward(
                         self.with_first_cursor(frame, version)?,

@@ -36,12 +36,16 @@ pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
         )),
         // Any other error is no finding. The diagnosis lists it among its unknown checks.
         Err(_) => None,
-        Ok(after) => of_controller(case, znodes.before.as_deref(), after),
+        Ok(after) => controller_finding(case, znodes.before.as_deref(), after),
     };
     found.into_iter().collect()
 }
 
-fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -> Option<Finding> {
+fn controller_finding(
+    case: &Case<'_>,
+    before: Option<&Metadata>,
+    after: &Metadata,
+) -> Option<Finding> {
     let Some(controller) = after.controller() else {
         let sentence = format!(
             "There is no active controller: no broker has created /controller in ZooKeeper. \

@@ -31,7 +31,7 @@ pub(super) fn leading_harm(
 
 /// The absence of one harm must not make a variant look better than it was. So this also names the
 /// variants that failed in another way, and has the outages beside a mild harm.
-pub(super) fn of_harm(
+pub(super) fn describe_harm(
     findings: &ComparisonFindings,
     finding: &HarmFinding,
     titles: &[String],
@@ -95,7 +95,7 @@ fn harm_by_variant(finding: &HarmFinding, titles: &[String]) -> String {
 }
 
 /// Which variants passed.
-pub(super) fn of_verdicts(findings: &ComparisonFindings, titles: &[String]) -> String {
+pub(super) fn describe_verdicts(findings: &ComparisonFindings, titles: &[String]) -> String {
     let mut not_passed = Vec::new();
     let mut not_run = Vec::new();
     for (variant, title) in findings.variants.iter().zip(titles) {

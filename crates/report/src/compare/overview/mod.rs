@@ -63,9 +63,9 @@ impl<'a> Overview<'a> {
         let mut trade_off = sentence::trade_off(findings, &rows, &titles, too_few.is_some());
         let leading_harm = answer::leading_harm(findings, trade_off.is_some());
 
-        let verdicts = answer::of_verdicts(findings, &titles);
+        let verdicts = answer::describe_verdicts(findings, &titles);
         let finding = if let Some(harm) = leading_harm {
-            answer::of_harm(findings, harm, &titles)
+            answer::describe_harm(findings, harm, &titles)
         } else if let Some(trade_off) = trade_off.take() {
             format!("{trade_off}; {verdicts}")
         } else if titles.len() == 1 {

@@ -71,7 +71,7 @@ pub(in super::super) fn section(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
-pub(in super::super) fn of_key(key: &PrivateKeyDer<'_>) -> String {
+pub(in super::super) fn key_as_pem(key: &PrivateKeyDer<'_>) -> String {
     let label = match key {
         PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
         PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
