@@ -17,7 +17,7 @@
 //! ```
 //!
 //! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in
-//! `analyze`.
+//! `analysis`.
 
 mod audit;
 mod bench;

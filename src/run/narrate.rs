@@ -1,4 +1,4 @@
-//! Turns events into progress lines for the screen: steps, warnings and recoveries. `analyze`
+//! Turns events into progress lines for the screen: steps, warnings and recoveries. `analysis`
 //! detects the recoveries.
 
 use std::collections::BTreeMap;

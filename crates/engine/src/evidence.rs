@@ -1,4 +1,4 @@
-//! Collects what the built-in clients observe in the common form of `record::evidence`.
+//! Collects what the built-in clients observe in the common form of `recording::evidence`.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //! and chart of a run is derived.
 //!
 //! An event is an observation with its time and source; the conclusions about an application can be
-//! derived again from its history. `record::files` and `analyze` get the same result whether they
+//! derived again from its history. `recording::files` and `analysis` get the same result whether they
 //! read the stream live or from `facts.jsonl`.
 
 use std::collections::BTreeMap;
@@ -312,7 +312,7 @@ pub enum Event {
     },
     /// An interval without acknowledgements on a producer's partition: from the first record
     /// scheduled after the last acknowledgement until the next one. Only intervals of at least
-    /// [`GAP_MIN_US`] are recorded; `analyze` decides which are outages.
+    /// [`GAP_MIN_US`] are recorded; `analysis` decides which are outages.
     Gap {
         /// The group.
         group: String,

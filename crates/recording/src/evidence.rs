@@ -2,7 +2,7 @@
 //! warnings in logs.
 //!
 //! A client reports only what it can observe, so a missing signal proves nothing.
-//! `analyze::evidence` reads these events.
+//! `analysis::evidence` reads these events.
 
 #[cfg(any(fuzzing, test))]
 pub(super) mod fuzz;

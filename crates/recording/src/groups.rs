@@ -127,7 +127,7 @@ pub struct MemberFailure {
     pub last_output: Vec<Masked>,
 }
 
-/// Each kind needs an entry in `analyze::verdict::checks`.
+/// Each kind needs an entry in `analysis::verdict::checks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureKind {

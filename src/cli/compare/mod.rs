@@ -1,7 +1,7 @@
 //! `chaos compare`: runs variants of a plan repeatedly, or compares recorded runs.
 //!
 //! This module handles arguments and output. `run::compare` executes the runs, and
-//! `analyze::compare` has the statistics.
+//! `analysis::compare` has the statistics.
 
 mod changes;
 mod dry_run;

@@ -1,4 +1,4 @@
-//! Loads stored runs as the input of `analyze::compare`.
+//! Loads stored runs as the input of `analysis::compare`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -7,7 +7,7 @@
 //! folders of runs -> load -> analyze::compare::runs
 //! ```
 //!
-//! The statistics are in `analyze::compare` and the reports in `report::compare`.
+//! The statistics are in `analysis::compare` and the reports in `report::compare`.
 
 mod error;
 mod folder;

@@ -1,5 +1,5 @@
 //! Reads the metadata refresh schedules from the plans that stored runs contain.
-//! `analyze::compare::refresh` interprets them.
+//! `analysis::compare::refresh` interprets them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

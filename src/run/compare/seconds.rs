@@ -2,7 +2,7 @@
 //! when each variant has a single run.
 //!
 //! A series is named after its metric. One that lacks any second is dropped, because the statistics
-//! (`analyze::compare`) need consecutive samples.
+//! (`analysis::compare`) need consecutive samples.
 
 use std::collections::BTreeMap;
 use std::path::Path;

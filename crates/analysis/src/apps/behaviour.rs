@@ -155,7 +155,7 @@ pub(super) fn app_behaviour(
                     highest,
                 },
             ),
-            // `analyze::evidence` has these for every kind of client.
+            // `analysis::evidence` has these for every kind of client.
             ConnectionProblem::Tls(_) | ConnectionProblem::Sasl(_) => continue,
             ConnectionProblem::Reauthentication => (Cause::SaslFailed, Why::Reauthenticating),
             ConnectionProblem::NewAddress => (Cause::StaleAddress, Why::OldAddress),

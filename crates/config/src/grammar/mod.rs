@@ -1,4 +1,4 @@
-//! Types with which `step` and `plan` declare their tables and keys, and the reader (`raw`) that
+//! Types with which `steps` and `plan` declare their tables and keys, and the reader (`raw`) that
 //! checks TOML against them.
 //!
 //! The declarations are the single source for validation, "did you mean" hints, defaults and the

@@ -1,7 +1,7 @@
 //! The load generator's self-monitoring: how late it sends records, and its resource usage.
 //!
 //! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its
-//! watch emits an event once a second. The thresholds are in `analyze`.
+//! watch emits an event once a second. The thresholds are in `analysis`.
 
 use std::sync::Arc;
 

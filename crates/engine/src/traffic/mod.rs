@@ -1,5 +1,5 @@
 //! Measures clients from the wire: puts them behind a protocol-aware proxy, and passes its
-//! observations to `judge`.
+//! observations to `app-tracker`.
 //!
 //! Applications are measured only like this. Producer and consumer groups opt in with
 //! `observe = "wire"`.

@@ -1,6 +1,6 @@
 //! The phases, steps and step parts that a window covers, derived from the plan alone.
 //!
-//! This is only enough to decide whether one window contains another. `analyze::metrics` selects a
+//! This is only enough to decide whether one window contains another. `analysis::metrics` selects a
 //! run's metrics from its recorded steps.
 
 use std::collections::BTreeSet;

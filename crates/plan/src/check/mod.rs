@@ -46,7 +46,7 @@ use chaos_steps::plan_state::{PlanState, members, nodes, topics};
 use chaos_steps::sequence;
 
 /// The shortest gap between acknowledgements that a run records. A test keeps it equal to
-/// `record::event::GAP_MIN_US`.
+/// `recording::event::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 
 /// Checks a whole plan. Invalid values are replaced with placeholders, so the result is usable only

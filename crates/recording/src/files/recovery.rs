@@ -1,4 +1,4 @@
-//! `recovery.csv`: outages by step, producer and partition, as computed by `analyze`.
+//! `recovery.csv`: outages by step, producer and partition, as computed by `analysis`.
 
 use std::path::Path;
 

@@ -6,7 +6,7 @@
 //!                                                                           guard (undoes active faults)
 //! ```
 //!
-//! A step fails if it changes nothing or its effect cannot be observed. `step` implements the kinds
+//! A step fails if it changes nothing or its effect cannot be observed. This crate has the kinds
 //! of steps, and `run` calls this module through [`StepRunner`].
 
 mod event;

@@ -203,7 +203,7 @@ mod tests {
 
     /// `tests/it/histories/settings.rs` checks that the recorded lines are still the printed ones.
     #[test]
-    fn every_cell_with_advice_has_passed_its_experiment() {
+    fn every_setting_with_advice_has_passed_its_experiment() {
         assert_eq!(LIBRARIES.len(), 8);
         for library in LIBRARIES.iter() {
             assert_eq!(library.fixes.len(), 9, "{}", library.name);

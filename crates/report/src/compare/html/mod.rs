@@ -8,7 +8,7 @@
 //!
 //! The output is deterministic and bounded in size. The page shares its frame, tables and styles
 //! with the run report (`report::html`): names are escaped, and the content security policy allows
-//! only the page's own scripts. The statistics are in `analyze::compare`.
+//! only the page's own scripts. The statistics are in `analysis::compare`.
 
 mod data;
 mod metrics;
