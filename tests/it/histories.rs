@@ -461,6 +461,23 @@ fn a_crash_names_the_unsupported_request_before_it() {
     );
 }
 
+/// The new partition got its first record after the step at 4.0 s, and both readers were told to stop
+/// at 40.1 s. `slow` ignored that for 8 s.
+#[test]
+fn a_hang_is_not_lengthened_by_another_application_that_is_slow_to_stop() {
+    let run = judged("slow-stop");
+    let outage_ms = app(&run, "kafka-go-default")["longest_outage_ms"]
+        .as_i64()
+        .unwrap();
+    assert!((35_000..=36_100).contains(&outage_ms), "{outage_ms}");
+    for problem in run["problems"].as_array().unwrap() {
+        assert_eq!(problem["kind"], "hang");
+        assert_eq!(problem["duration_ms"], outage_ms);
+        assert_eq!(problem["fixes"][0]["mechanism"], "metadata_refresh");
+    }
+    assert_eq!(run["problems"].as_array().unwrap().len(), 2);
+}
+
 #[test]
 fn a_recovery_that_was_not_seen_is_no_pass() {
     check(&[

@@ -155,8 +155,8 @@ fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String>
         .intervals
         .iter()
         .filter(|interval| interval.pair.group == group && interval.first_due_us >= 0);
-    let lengths = stalls
-        .map(|interval| interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us);
+    let lengths =
+        stalls.map(|interval| interval.during(analysis.end_us()).end - interval.first_due_us);
     let hidden = lengths
         .filter(|length_us| (ABOVE_BASELINE_US + 1..=threshold_us).contains(length_us))
         .count();

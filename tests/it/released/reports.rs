@@ -82,13 +82,20 @@ const EXPLAINING_FILES: [&str; 8] = [
 /// and from waiting requests.
 const WITH_UNPROVEN_LIMIT: &str = "5fcbe246/bench/";
 
-/// In the trials, writes were rejected for 9 s, and the release ended that outage with a kill after
-/// 6 s. In the last run, it blamed the step that ended the rejections for the stalls that they had
-/// left.
-const WITH_CORRECTED_OUTAGES: [&str; 3] = [
+/// In the first two, writes were rejected for 9 s, and the release ended that outage with a kill
+/// after 6 s. In the third, it blamed the step that ended the rejections for the stalls that they
+/// had left. In the others, an outage that never ended included the time after its client's last
+/// report. The snapshots have each changed figure.
+const WITH_CORRECTED_OUTAGES: [&str; 9] = [
     "bd2a6543/hunt/trials/2/",
     "bd2a6543/hunt/trials/3/",
     "0c850cb/recordings/blind/causes/first-batch-overtaken/",
+    "0c850cb/recordings/blind/causes/all-known-brokers-replaced/",
+    "0c850cb/recordings/blind/client-link/",
+    "0c850cb/recordings/blind/quorum/",
+    "e4750a79/hunt/trials/3/",
+    "e4750a79/hunt/trials/6/",
+    "7d58ba32/hunt/trials/2/",
 ];
 const OUTAGES: [&str; 6] = [
     "incidents",
@@ -205,6 +212,7 @@ impl Differences {
         let is_corrected = WITH_CORRECTED_OUTAGES
             .iter()
             .any(|run| name.starts_with(run));
+        let is_table = file.ends_with(".csv") || file.ends_with(".hlog");
         if file.ends_with(".json") {
             let mut stored = read_json(stored);
             if let Some(Value::String(plan)) = stored.get_mut("plan_text") {
@@ -235,7 +243,7 @@ impl Differences {
                 .concat(),
             );
             self.of_json(name, "", &stored, &found);
-        } else if EXPLAINING_FILES.contains(&file) || (is_corrected && file.ends_with(".csv")) {
+        } else if EXPLAINING_FILES.contains(&file) || (is_corrected && is_table) {
             let [stored, found] = comparable(
                 &fs::read_to_string(stored).unwrap(),
                 str::from_utf8(found).unwrap(),

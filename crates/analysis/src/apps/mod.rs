@@ -783,11 +783,8 @@ impl Analysis {
                     partition.topic.as_str() == topic && partition.partition.0 == pair.partition
                 })
         });
-        let from_us = open_outages
-            .map(|interval| interval.first_due_us)
-            .min()
-            .unwrap_or(from_us);
-        from_us..self.end_us().max(from_us)
+        let first_due_us = open_outages.map(|interval| interval.first_due_us).min();
+        first_due_us.unwrap_or(from_us)..from_us + stall.for_us
     }
 
     /// The explained parts of an application's outages, and the length of the longest outage. A
@@ -813,7 +810,7 @@ impl Analysis {
             .map(|at| &all.intervals[*at])
         {
             let group = all.groups.name(interval.pair.group);
-            let until_us = interval.first_ok_us.unwrap_or(self.end_us());
+            let until_us = interval.during(self.end_us()).end;
             if owner_of(group) != app || until_us < 0 {
                 continue;
             }

@@ -180,7 +180,7 @@ fn numbered(analysis: &Analysis, all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<
     let shared_outage = |share: &OutageShare, name: &str| {
         let interval = &analysis.intervals.intervals[share.interval];
         let (incidents, us) = &outages[&share.interval];
-        let whole_us = interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us;
+        let whole_us = interval.during(analysis.end_us()).end - interval.first_due_us;
         let is_same_client = owner_of(analysis.intervals.groups.name(interval.pair.group)) == name;
         (is_same_client && (incidents.len() > 1 || whole_us > *us)).then_some((incidents, whole_us))
     };
@@ -426,8 +426,9 @@ impl IncidentBuilder<'_> {
         let intervals = &self.analysis.intervals;
         let pair = |share: &OutageShare| intervals.intervals[share.interval].pair;
         let is_open = |share: &&OutageShare| {
-            intervals.intervals[share.interval].first_ok_us.is_none()
-                && share.until_us == self.analysis.end_us()
+            let interval = &intervals.intervals[share.interval];
+            interval.first_ok_us.is_none()
+                && share.until_us == interval.during(self.analysis.end_us()).end
         };
         let stalled = intervals.affected(shares.iter().map(pair), during.end);
         let unaffected = intervals
@@ -712,15 +713,14 @@ impl IncidentBuilder<'_> {
     fn hangs(&self) -> Vec<Incident> {
         let intervals = &self.analysis.intervals;
         let mut incidents: Vec<Incident> = Vec::new();
-        for (app, hang, symptom) in &self.analysis.signals.hangs {
-            let during = &(hang.start..self.analysis.end_us().max(hang.end));
+        for (app, during, symptom) in &self.analysis.signals.hangs {
             let is_shown = |share: &OutageShare| {
                 let is_same_app = owner_of(
                     intervals
                         .groups
                         .name(intervals.intervals[share.interval].pair.group),
                 ) == app;
-                is_same_app && share.until_us > hang.start.midpoint(hang.end)
+                is_same_app && share.until_us > during.start.midpoint(during.end)
             };
             if self.attribution.shares.iter().any(is_shown)
                 || incidents

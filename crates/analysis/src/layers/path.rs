@@ -139,7 +139,7 @@ impl<'a> OutageExplainer<'a> {
 
     /// Consecutive parts that cover the whole outage.
     pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<Proof> {
-        let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
+        let outage = interval.during(self.end_us);
         let group = self.intervals.groups.name(interval.pair.group);
         let wait = self.wait(interval);
         let mut candidates = Vec::new();

@@ -135,9 +135,11 @@ fn waits(
         let Some((from_us, until_us)) = step_outage.share else {
             continue;
         };
-        match explainer.wait(&analysis.intervals.intervals[step_outage.interval]) {
+        let interval = &analysis.intervals.intervals[step_outage.interval];
+        match explainer.wait(interval) {
             Some(whole) => {
-                let has_ended = whole.until_us.is_some() || until_us < analysis.end_us();
+                let has_ended =
+                    whole.until_us.is_some() || until_us < interval.during(analysis.end_us()).end;
                 waits.push((
                     Wait {
                         from_us,

@@ -99,6 +99,17 @@ pub(crate) struct OutageInterval {
     pub(crate) first_due_us: i64,
     pub(crate) first_error_us: Option<i64>,
     pub(crate) first_ok_us: Option<i64>,
+    /// When its client or tracker reported it.
+    reported_us: i64,
+}
+
+impl OutageInterval {
+    /// An interval without an acknowledgement ends when its client was last observed. The run can
+    /// last longer, because it waits for other clients.
+    pub(crate) fn during(&self, run_end_us: i64) -> Range<i64> {
+        let until_us = self.first_ok_us.unwrap_or(self.reported_us.min(run_end_us));
+        self.first_due_us..until_us
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -166,6 +177,7 @@ impl OutageIntervals {
                     first_due_us: *first_due_us,
                     first_error_us: *first_error_us,
                     first_ok_us: *first_ok_us,
+                    reported_us: timed.time_us,
                 });
             }
             _ => {}
@@ -176,9 +188,7 @@ impl OutageIntervals {
     /// one of the producer's partitions is stalled are a consequence of that outage, not another
     /// one.
     pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
-        let during = |at: usize| {
-            self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us)
-        };
+        let during = |at: usize| self.intervals[at].during(end_us);
         let pair = |at: usize| self.intervals[at].pair;
         let long = (0..self.intervals.len())
             .filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
