@@ -3,7 +3,7 @@
 
 mod paths;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -156,10 +156,11 @@ fn a_use_in_its_own_crate_does_not_justify_a_public_item() {
 
 fn needlessly_public(files: &[(PathBuf, String)]) -> Vec<String> {
     // Literals count, because serde's attributes name functions in them.
-    let mut users: BTreeMap<&str, BTreeSet<Option<&Path>>> = BTreeMap::new();
+    let mut users: HashMap<&str, HashSet<Option<&Path>>> = HashMap::new();
     for (file, text) in files {
-        for word in words(text) {
-            users.entry(word).or_default().insert(crate_of(file));
+        let user = crate_of(file);
+        for word in words(text).collect::<HashSet<_>>() {
+            users.entry(word).or_default().insert(user);
         }
     }
     let mut found = Vec::new();
