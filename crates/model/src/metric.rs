@@ -1,4 +1,4 @@
-//! Defines the metrics that expectations and comparisons can name. `analyze::metrics` computes
+//! Defines the metrics that expectations and comparisons can name. `analysis::metrics` computes
 //! them.
 //!
 //! The names are a stable interface: they appear in plans, events and result files.

@@ -1,5 +1,5 @@
 //! The time windows over which metrics are computed, as plans and result files name them.
-//! `analyze::metrics` maps them to a run's seconds and steps.
+//! `analysis::metrics` maps them to a run's seconds and steps.
 
 use std::fmt;
 
