@@ -7,9 +7,7 @@ use chaos_kafka::raft::image::Image;
 use chaos_kafka::raft::record::{ControlRecord, MetadataRecord};
 use chaos_kafka::wire::frame::{FrameReader, decode_response};
 use chaos_kafka::wire::log::next_batch;
-use chaos_kafka::wire::producer_messages::{
-    decode_api_versions, decode_metadata, decode_produce,
-};
+use chaos_kafka::wire::producer_messages::{decode_api_versions, decode_metadata, decode_produce};
 use kafka_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest,
     DescribeQuorumRequest, FetchRequest, FetchSnapshotRequest, InitProducerIdRequest,
