@@ -552,8 +552,9 @@ mod tests {
 
     #[test]
     fn a_hang_is_under_the_fault_that_began_it() {
+        // The sample reports the open interval at 60 s, although its run lasts longer.
         let hang = WholeOutages {
-            longest_ms: 80_000,
+            longest_ms: 50_000,
             is_open: true,
             continues_earlier: false,
         };
