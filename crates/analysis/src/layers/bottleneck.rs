@@ -41,7 +41,7 @@ pub(crate) fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
         .filter(|wait| !step.changes.contains_key(&wait.partition))
     {
         // The wait was ended by a metadata change of a later step.
-        let change = step.releasing(layers, wait.partition, wait.until_us.unwrap_or(step.end_us));
+        let change = step.releasing(layers, wait.partition, wait.until_us);
         aggregate.worst = change
             .map(|change| (change, stages::for_change(layers, step, change)))
             .or(aggregate.worst);
@@ -121,7 +121,7 @@ impl Bottleneck {
 fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Bottleneck> {
     let mut by_location: BTreeMap<(Layer, Option<BrokerId>, u32), (usize, Bottleneck)> =
         BTreeMap::new();
-    let unended = step.waits.partition_point(|wait| wait.until_us.is_some())..step.waits.len();
+    let unended = step.waits.partition_point(|wait| wait.has_ended)..step.waits.len();
     for at in unended
         .clone()
         .step_by(unended.len().div_ceil(STUCK_WAITS_MAX).max(1))
@@ -174,15 +174,7 @@ fn path_bottleneck(
         .rev()
         .max_by_key(|segment| segment.for_us())?;
     let is_bottleneck = sum(&segments) > step.bottleneck_us(layers, path.wait);
-    is_bottleneck.then(|| {
-        bottleneck_in(
-            layers,
-            path,
-            longest,
-            &segments,
-            path.wait.until_us.is_none(),
-        )
-    })
+    is_bottleneck.then(|| bottleneck_in(layers, path, longest, &segments, !path.wait.has_ended))
 }
 
 /// `segment` is the longest of `segments`, which share its layer and node.

@@ -50,8 +50,23 @@ pub(crate) struct Wait {
     pub(crate) partition: PartitionKey,
     /// When the first record that waited was due.
     pub(crate) from_us: i64,
-    /// The next acknowledgement; `None`: there was none.
-    pub(crate) until_us: Option<i64>,
+    /// The next acknowledgement or, without one, the time when the client was last observed.
+    pub(crate) until_us: i64,
+    pub(crate) has_ended: bool,
+}
+
+impl Wait {
+    pub(crate) fn ended_us(&self) -> Option<i64> {
+        self.has_ended.then_some(self.until_us)
+    }
+}
+
+/// How much of these waits lies between two times.
+fn stalled_us(waits: &[&Wait], from_us: i64, until_us: i64) -> i64 {
+    waits
+        .iter()
+        .map(|wait| (wait.until_us.min(until_us) - wait.from_us.max(from_us)).max(0))
+        .sum()
 }
 
 /// A partition, and whether its followers matter.
@@ -133,7 +148,8 @@ impl<'a> OutageExplainer<'a> {
             producer_key,
             partition,
             from_us: interval.first_due_us,
-            until_us: interval.first_ok_us,
+            until_us: interval.during(self.end_us).end,
+            has_ended: interval.first_ok_us.is_some(),
         })
     }
 
@@ -179,7 +195,7 @@ impl<'a> OutageExplainer<'a> {
         let mut learned = moves.filter_map(|change| {
             clients.learned_by(clients.client_of(wait.producer_key)?, change, index)
         });
-        let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
+        let during = wait.from_us..=wait.until_us;
         learned
             .any(|learned| during.contains(&learned.time_us) && learned.reason_name(index) == "age")
     }
@@ -228,7 +244,7 @@ impl<'a> OutageExplainer<'a> {
                 .map_or(&[][..], Vec::as_slice);
             for retries in retry_loops(&self.layers.clients, partition, producer_key) {
                 let (from_us, until_us) = retries.during.clone().into_inner();
-                if until_us - from_us - self.stalled_us(waits, from_us, until_us) > LOOP_MIN_US {
+                if until_us - from_us - stalled_us(waits, from_us, until_us) > LOOP_MIN_US {
                     let group = self.layers.index.group_name(producer_key.group).to_owned();
                     let partition = self.layers.index.partition_name(partition);
                     stuck.push(StuckBatch {
@@ -241,17 +257,6 @@ impl<'a> OutageExplainer<'a> {
             }
         }
         stuck
-    }
-
-    /// How much of these waits lies between two times.
-    fn stalled_us(&self, waits: &[&Wait], from_us: i64, until_us: i64) -> i64 {
-        waits
-            .iter()
-            .map(|wait| {
-                (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us))
-                    .max(0)
-            })
-            .sum()
     }
 
     fn blocks(&self, partition: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
@@ -274,7 +279,7 @@ impl<'a> OutageExplainer<'a> {
     fn last_leader(&self, wait: Wait) -> Option<BrokerId> {
         self.layers
             .log
-            .state_at(wait.partition, wait.until_us.unwrap_or(self.end_us))?
+            .state_at(wait.partition, wait.until_us)?
             .leader
     }
 
@@ -282,7 +287,7 @@ impl<'a> OutageExplainer<'a> {
     /// partition, or else by an interruption of the application, or else by the propagation of the
     /// last change, and finally by the delivery to the leader.
     fn walk(&self, wait: Wait) -> Vec<OutageSegment> {
-        let end_us = wait.until_us.unwrap_or(self.end_us);
+        let end_us = wait.until_us;
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
         let interruptions = self.layers.interruptions.during_outage(

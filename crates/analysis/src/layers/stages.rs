@@ -447,7 +447,7 @@ fn waiting_clients(
         .map(|wait| {
             (
                 wait.producer_key,
-                wait.from_us..=wait.until_us.unwrap_or(i64::MAX),
+                wait.from_us..=wait.ended_us().unwrap_or(i64::MAX),
             )
         });
     let delivered = layers
@@ -574,7 +574,7 @@ fn acks(
 ) -> BTreeMap<ProducerKey, Option<i64>> {
     let mut acks: BTreeMap<ProducerKey, Option<i64>> = BTreeMap::new();
     let ended_after_change = |wait: &&Wait| {
-        wait.until_us
+        wait.ended_us()
             .is_none_or(|until_us| until_us >= change.written.earliest_us())
     };
     for wait in step
@@ -584,8 +584,8 @@ fn acks(
         .flatten()
         .filter(ended_after_change)
     {
-        let first = acks.entry(wait.producer_key).or_insert(wait.until_us);
-        *first = first.iter().chain(&wait.until_us).min().copied();
+        let first = acks.entry(wait.producer_key).or_insert(wait.ended_us());
+        *first = first.iter().chain(&wait.ended_us()).min().copied();
     }
     if !matches!(change.kind, ChangeKind::Created | ChangeKind::NewEpoch) {
         return acks;

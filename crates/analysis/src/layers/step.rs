@@ -138,12 +138,11 @@ fn waits(
         let interval = &analysis.intervals.intervals[step_outage.interval];
         match explainer.wait(interval) {
             Some(whole) => {
-                let has_ended =
-                    whole.until_us.is_some() || until_us < interval.during(analysis.end_us()).end;
                 waits.push((
                     Wait {
                         from_us,
-                        until_us: has_ended.then_some(until_us),
+                        until_us,
+                        has_ended: whole.has_ended || until_us < whole.until_us,
                         ..whole
                     },
                     step_outage.interval,
@@ -152,12 +151,7 @@ fn waits(
             None => unobserved += 1,
         }
     }
-    waits.order_by_key(|(wait, _)| {
-        (
-            wait.until_us.is_none(),
-            wait.until_us.unwrap_or(analysis.end_us()) - wait.from_us,
-        )
-    });
+    waits.order_by_key(|(wait, _)| (!wait.has_ended, wait.until_us - wait.from_us));
     (waits, unobserved)
 }
 
@@ -172,9 +166,9 @@ impl<'a> LayerStep<'a> {
         let whole = self
             .explainer
             .explain(&self.analysis.intervals.intervals[self.intervals[at]]);
-        let segments = whole.into_iter().filter_map(|segment| {
-            segment.clipped(wait.from_us, wait.until_us.unwrap_or(self.end_us))
-        });
+        let segments = whole
+            .into_iter()
+            .filter_map(|segment| segment.clipped(wait.from_us, wait.until_us));
         Some(ExplainedWait {
             wait,
             segments: segments.collect(),
@@ -207,7 +201,7 @@ impl<'a> LayerStep<'a> {
         let is_known = layers.log.state_at(wait.partition, wait.from_us).is_some();
         !is_known
             && self
-                .releasing(layers, wait.partition, wait.until_us.unwrap_or(self.end_us))
+                .releasing(layers, wait.partition, wait.until_us)
                 .is_none()
     }
 

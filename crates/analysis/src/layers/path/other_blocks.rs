@@ -39,7 +39,7 @@ impl OtherBlocks {
         for segment in blocks {
             let numbered = NumberedWait {
                 number: self.waits,
-                during: wait.from_us..wait.until_us.unwrap_or(i64::MAX),
+                during: wait.from_us..wait.ended_us().unwrap_or(i64::MAX),
             };
             let block = self.shared(segment);
             match block.waits.last_mut() {

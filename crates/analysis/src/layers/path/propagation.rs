@@ -232,7 +232,7 @@ impl<'a> Walk<'a> {
         let Some(learned) = learned.filter(|learned| learned.time_us <= self.end_us) else {
             // A client that was acknowledged without learning of the change still had the right
             // leader.
-            if self.wait.until_us.is_none() {
+            if !self.wait.has_ended {
                 self.until_learned(update, client, None);
             }
             return;
