@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::command::FileSettings;
 use chaos_common::ids::TopicName;
+use chaos_common::ordering::CollectTree;
 use chaos_model::{
     AppSpec, AuditSpec, ClientAccess, ClusterConfig, ConsumerSpec, ContentSpec, ExistingSpec,
     Expectation, FlowSpec, FlowsAndCommands, GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec,
@@ -87,10 +88,16 @@ impl Scenario {
             .then_some(spec.record.size_bytes)
     }
 
-    /// The limit that the brokers apply to a topic when the load begins, with its value in bytes.
-    /// `None` if the plan does not show it.
-    pub fn size_limit_of(&self, topic: &TopicName) -> Option<(SizeLimit, u64)> {
-        let spec = self.topics.iter().find(|spec| spec.name == *topic)?;
+    /// The limit that the brokers apply to each topic when the load begins, with its value in bytes.
+    /// It leaves out the topics whose limit the plan does not show.
+    pub fn topic_size_limits(&self) -> BTreeMap<&TopicName, (SizeLimit, u64)> {
+        self.topics
+            .iter()
+            .filter_map(|spec| Some((&spec.name, self.size_limit_of(spec)?)))
+            .collect_tree()
+    }
+
+    fn size_limit_of(&self, spec: &TopicSpec) -> Option<(SizeLimit, u64)> {
         if SizeLimit::Topic.set_in(&spec.config).is_some() {
             return Some((SizeLimit::Topic, SizeLimit::Topic.bytes(&spec.config)?));
         }

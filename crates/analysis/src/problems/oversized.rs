@@ -94,7 +94,13 @@ fn limit(plan: &Scenario, group: &ProducerSpec, key: &ErrorKey, message: &str) -
 
 /// The error names no topic and no value, and a step may have changed the limit.
 fn describe_topic_limits(plan: &Scenario, group: &ProducerSpec) -> String {
-    let mut limits = Vec::from_iter(group.topics.iter().map(|topic| plan.size_limit_of(topic)));
+    let of_topics = plan.topic_size_limits();
+    let mut limits = Vec::from_iter(
+        group
+            .topics
+            .iter()
+            .map(|topic| of_topics.get(topic).copied()),
+    );
     limits.dedup();
     match limits[..] {
         [Some((limit, bytes))] if plan.steps.is_empty() => limit.describe(Some(bytes)),

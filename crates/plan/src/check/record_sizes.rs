@@ -3,8 +3,11 @@
 //! It is no error, because a plan may test just that. The sizes of templates and files are unknown
 //! until a run reads them.
 
+use std::collections::BTreeMap;
+
 use crate::Scenario;
 use chaos_common::digits::grouped;
+use chaos_common::ids::TopicName;
 use chaos_config::grammar::problem::Problem;
 use chaos_config::grammar::raw::Fields;
 use chaos_model::{ProducerSpec, SizeLimit};
@@ -13,12 +16,13 @@ const MIB: u64 = 1 << 20;
 
 /// `sections` are the plan's `[[producers]]` tables.
 pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>]) {
+    let of_topics = plan.topic_size_limits();
     for (group, fields) in plan.producers.iter().zip(sections) {
         let Some([_, value_bytes]) = group.value_bytes_range() else {
             continue;
         };
         let mut warned = Vec::new();
-        for (limit, limit_bytes) in limits(plan, group) {
+        for (limit, limit_bytes) in limits(group, &of_topics) {
             let record_bytes = limit.record_bytes(group, value_bytes);
             if record_bytes <= limit_bytes || warned.contains(&limit) {
                 continue;
@@ -39,7 +43,10 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>]) {
 }
 
 /// The known limits on a group's records, with their values in bytes.
-fn limits(plan: &Scenario, group: &ProducerSpec) -> Vec<(SizeLimit, u64)> {
+fn limits(
+    group: &ProducerSpec,
+    of_topics: &BTreeMap<&TopicName, (SizeLimit, u64)>,
+) -> Vec<(SizeLimit, u64)> {
     let mut limits = Vec::new();
     for limit in SizeLimit::of_engine(group.engine) {
         if let Some(bytes) = limit.bytes(&group.config) {
@@ -50,7 +57,7 @@ fn limits(plan: &Scenario, group: &ProducerSpec) -> Vec<(SizeLimit, u64)> {
     let shrinks = group.compresses() && group.profile.compression_ratio.is_some();
     if !shrinks {
         for topic in &group.topics {
-            limits.extend(plan.size_limit_of(topic));
+            limits.extend(of_topics.get(topic));
         }
     }
     limits
