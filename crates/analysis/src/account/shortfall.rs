@@ -15,6 +15,8 @@ use chaos_common::clock::SECOND_US;
 
 /// Fewer seconds do not show that a rate is steady.
 const BASELINE_SECONDS_MIN: usize = 3;
+/// The share by which two rates of a steady writer may differ.
+const RATE_TOLERANCE: f64 = 0.25;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Shortfall {
@@ -157,7 +159,7 @@ impl Seconds {
         // A record near the end of a second can count in the next one, which makes a difference of two.
         let is_steady = self.0.len() >= BASELINE_SECONDS_MIN
             && fewest > 0
-            && jitter <= (self.mean() / 4.0).max(2.0);
+            && jitter <= (self.mean() * RATE_TOLERANCE).max(2.0);
         is_steady.then_some(jitter)
     }
 }
@@ -206,7 +208,7 @@ fn estimate(
     // then shows its rate, unless it is catching up there.
     let (per_second, jitter, measured_seconds) = [&before, &at_end]
         .into_iter()
-        .filter(|seconds| (seconds.mean() - before.mean()).abs() <= before.mean() / 4.0)
+        .filter(|seconds| (seconds.mean() - before.mean()).abs() <= before.mean() * RATE_TOLERANCE)
         .find_map(|seconds| Some((seconds.mean(), seconds.jitter()?, seconds.0.len())))?;
 
     let mut behind = BTreeMap::new();
