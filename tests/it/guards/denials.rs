@@ -12,8 +12,10 @@ printf '\0\0\0\x0b\0\x58\0\0\0\0\0\x07\0\0\0' >&3
 head -c 15 <&3 >/dev/null
 "#;
 
+/// Without a step it would be a load test, which a busy machine makes UNKNOWN.
 const PLAN: &str = "name = 'p'\nphases = { warmup = '0s', steady = '3s', recovery = '0s' }\n\
                     topic = [{ name = 't', partitions = 1, replication = 3 }]\n\
+                    step = [{ at = '0s', create-topic = { name = 'u', partitions = 1, replication = 3 } }]\n\
                     audit = { read = 'none' }\n";
 
 /// The exit code and the reason codes of a run in which this table runs the script.
