@@ -25,7 +25,7 @@ TORTURE_FLAGS ?=
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
 # For "make demo", "make build" and the tests without Docker. CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for
 # a C++ compiler and OpenSSL.
-CARGO_FEATURES ?= librdkafka,zstd
+CARGO_FEATURES ?= default
 FEATURES := --no-default-features --features '$(CARGO_FEATURES)'
 FUZZ_SECONDS ?= 60
 # More for the "cargo install" of "make install-packages", such as --root DIRECTORY.
