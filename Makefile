@@ -97,7 +97,7 @@ help:
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
 	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
-	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES)
+	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES) --bin chaos
 	@$(if $(filter file,$(origin PLAN)),,echo 'demo: this build is not optimised, so a high rate can end UNKNOWN; "make build" gives a fast one')
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 
@@ -172,7 +172,7 @@ it: c-toolchain ## run the integration tests that do not need Docker, e.g. make 
 
 .PHONY: build
 build: c-toolchain ## build the release binary
-	cargo build --release $(LOCKED) $(FEATURES)
+	cargo build --release $(LOCKED) $(FEATURES) --bin chaos
 
 .PHONY: install-packages
 install-packages: c-toolchain ## install chaos from the packages that "cargo package --workspace" writes
@@ -292,6 +292,8 @@ lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and withou
 	$(DEV) cargo clippy $(LOCKED) --all-targets -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --test live -- -D warnings
 	$(DEV) cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
+# Only a build without tests and examples leaves out the crates' fixtures.
+	$(DEV) cargo clippy $(LOCKED) --bin chaos -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(DEV) cargo doc $(LOCKED) --lib --no-deps --quiet
 
 .PHONY: lint-format

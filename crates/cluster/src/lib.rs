@@ -54,7 +54,6 @@ mod subnet;
 pub mod temporary;
 mod zookeeper;
 
-#[cfg(any(test, feature = "fixtures"))]
 pub use docker::RequestCounts;
 pub use docker::{DockerCluster, UpOptions};
 pub use docker::{SavedLog, SavedLogs};

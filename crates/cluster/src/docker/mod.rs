@@ -48,7 +48,6 @@ use chaos_model::ClusterConfig;
 
 pub(super) use handle::ContainerHandle;
 pub use logs::{SavedLog, SavedLogs};
-#[cfg(any(test, feature = "fixtures"))]
 pub use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;

@@ -29,9 +29,7 @@ pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Diagnosis, Outcome};
 pub use membership::{Responder, Role};
-#[cfg(any(test, feature = "fixtures"))]
-pub use observation::FailureKind;
-pub use observation::{Scope, TraceRound};
+pub use observation::{FailureKind, Scope, TraceRound, View};
 pub use rows::{AddressRow, ControllerRow, LoggedRow, NodeRow, PartitionRow, VersionRow};
 pub use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;

@@ -24,7 +24,7 @@ pub(crate) mod target;
 pub mod fake;
 
 pub use event::Outcome;
-pub(crate) use guard::UndoKey;
+pub use guard::UndoKey;
 pub use guard::{Guards, UndoError};
 #[cfg(test)]
 pub(crate) use runner::StepResults;
