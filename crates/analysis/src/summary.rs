@@ -14,6 +14,7 @@ use chaos_recording::apps::APP_ENGINE;
 use chaos_recording::event::{Totals, UNKNOWN_REASON};
 
 const INCIDENTS_MAX: usize = 5;
+/// An average over the run, so processes wait for a CPU before it reaches 100.
 const SATURATED_PERCENT: u64 = 90;
 
 /// All sentences, the most important first.

@@ -19,6 +19,7 @@ const TIMES_MAX: u64 = 60;
 /// Each of these takes seconds.
 const ACTIONS_MAX: u64 = 4;
 
+/// How many times as often a stronger fault fires.
 const TIMES_FACTOR: u64 = 12;
 
 /// A member that loses these responses can leave a second member ID behind, for which the group

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+/// Estimated time to start and remove a cluster.
 const CLUSTER_OVERHEAD: Duration = Duration::from_secs(20);
 /// Estimated overhead of a run: creating topics and clients, draining, restoring the cluster and
 /// reading files.

@@ -19,6 +19,7 @@ const BUSY_SHARE: f64 = 0.7;
 const ELR_SINCE: [u32; 2] = [4, 1];
 const WITH_ELR: &str = "4.3.0";
 
+/// Kafka's default for the offsets topic.
 const OFFSETS_REPLICAS: usize = 3;
 
 impl Case<'_> {

@@ -40,6 +40,7 @@ const RETRY_MS_MIN: i64 = 30_000;
 /// Logs and reported failures are counted by the second, and follow the failure.
 const LOG_DELAY_MS: i64 = 2_000;
 
+/// The refresh interval that the fix sets. It cannot help a client that already refreshes this often.
 const REFRESH_MS: i64 = 5_000;
 /// A member can need this long after its refresh to begin a rebalance.
 const DISCOVERY_MS: i64 = 3_000;
