@@ -169,6 +169,17 @@ fn a_shortfall_that_the_log_confirms_is_a_failure_and_no_loss() {
 }
 
 #[test]
+fn a_busy_machine_hides_no_shortfall_that_the_log_confirms() {
+    // Reading the topics back showed that the `-bad` programs dropped 98 and 89 records, and their
+    // twins none. The recording has only the events of these four and of the cluster.
+    let run = judged("uneven-seconds");
+    for library in ["java", "librdkafka"] {
+        assert_eq!(app(&run, &format!("{library}-bad"))["verdict"], "FAIL");
+        assert_eq!(app(&run, &format!("{library}-default"))["verdict"], "PASS");
+    }
+}
+
+#[test]
 fn a_loss_without_a_position_is_not_given_to_one_of_several_elections() {
     // sarama wrote with acks=1. Its log has 347 offsets that were acknowledged twice, from the
     // freeze and the isolation, and none from the kill before them. The recording has only the

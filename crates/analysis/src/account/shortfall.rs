@@ -54,10 +54,16 @@ pub(super) fn app_shortfall(
 
     let mut errors = Vec::from_iter(&app.logged);
     errors.retain(|lines| lines.is_error && lines.end_ms >= first.start_ms);
-    Some(Shortfall {
+    supported(&estimate, confirming_count(&errors, &outages_us, &estimate))
+}
+
+/// A busy machine makes a steady writer's seconds uneven, as a writer without a rate does. Only the
+/// log tells the two apart.
+fn supported(estimate: &Estimate, logged: Option<u64>) -> Option<Shortfall> {
+    (estimate.is_steady || logged.is_some()).then(|| Shortfall {
         records: estimate.total(),
         per_second: estimate.per_second,
-        logged: confirming_count(&errors, &outages_us, &estimate),
+        logged,
     })
 }
 
@@ -151,22 +157,42 @@ impl Seconds {
         self.0.iter().sum::<u64>() as f64 / self.0.len() as f64
     }
 
-    /// The largest difference between two seconds, if the rate was steady.
-    fn jitter(&self) -> Option<f64> {
+    /// The mean, if the seconds are even.
+    fn steady_rate(&self) -> Option<Rate> {
+        let rate = self.with_rate(self.mean())?;
+        // A record near the end of a second can count in the next one, which makes a difference of two.
+        (rate.jitter <= (rate.per_second * RATE_TOLERANCE).max(2.0)).then_some(rate)
+    }
+
+    /// The median, which neither late acknowledgements nor a short catch-up move.
+    fn usual_rate(mut self) -> Option<Rate> {
+        self.0.sort_unstable();
+        self.with_rate(*self.0.get(self.0.len() / 2)? as f64)
+    }
+
+    /// `None` unless there are enough seconds, and each has records.
+    fn with_rate(&self, per_second: f64) -> Option<Rate> {
         let fewest = *self.0.iter().min()?;
         let most = *self.0.iter().max()?;
-        let jitter = (most - fewest).max(1) as f64;
-        // A record near the end of a second can count in the next one, which makes a difference of two.
-        let is_steady = self.0.len() >= BASELINE_SECONDS_MIN
-            && fewest > 0
-            && jitter <= (self.mean() * RATE_TOLERANCE).max(2.0);
-        is_steady.then_some(jitter)
+        (self.0.len() >= BASELINE_SECONDS_MIN && fewest > 0).then(|| Rate {
+            per_second,
+            jitter: (most - fewest).max(1) as f64,
+            measured_seconds: self.0.len(),
+        })
     }
 }
 
-/// How far a steady writer was behind its rate after a fault.
+struct Rate {
+    per_second: f64,
+    /// The largest difference between two seconds.
+    jitter: f64,
+    measured_seconds: usize,
+}
+
+/// How far a writer was behind its rate after a fault.
 struct Estimate {
     per_second: f64,
+    is_steady: bool,
     /// The records that were due and not written, at the end of each second.
     behind: BTreeMap<i64, f64>,
     /// The error of the rate, over the whole time.
@@ -191,7 +217,7 @@ impl Estimate {
     }
 }
 
-/// `None` if the writer was not steady.
+/// `None` if no period shows a rate.
 fn estimate(
     written: &BTreeMap<i64, u64>,
     fault_second: i64,
@@ -206,10 +232,18 @@ fn estimate(
     let at_end = Seconds(latest_first.take(before.0.len()).map(records_in).collect());
     // A slow broker moves acknowledgements between the seconds of a steady writer. The end of the run
     // then shows its rate, unless it is catching up there.
-    let (per_second, jitter, measured_seconds) = [&before, &at_end]
+    let steady = [&before, &at_end]
         .into_iter()
         .filter(|seconds| (seconds.mean() - before.mean()).abs() <= before.mean() * RATE_TOLERANCE)
-        .find_map(|seconds| Some((seconds.mean(), seconds.jitter()?, seconds.0.len())))?;
+        .find_map(Seconds::steady_rate);
+    let is_steady = steady.is_some();
+    let rate = steady.or_else(|| {
+        let after = (fault_second..last_second).map(records_in);
+        let mut all = before.0;
+        all.extend(after.filter(|records| *records > 0));
+        Seconds(all).usual_rate()
+    })?;
+    let per_second = rate.per_second;
 
     let mut behind = BTreeMap::new();
     let mut records = 0.0;
@@ -227,8 +261,9 @@ fn estimate(
     let due_seconds = (fault_second..last_second).filter(is_due).count() as f64;
     Some(Estimate {
         per_second,
+        is_steady,
         behind,
-        error: per_second + jitter * (1.0 + due_seconds / measured_seconds as f64),
+        error: per_second + rate.jitter * (1.0 + due_seconds / rate.measured_seconds as f64),
     })
 }
 
@@ -251,7 +286,7 @@ mod tests {
         changed: impl IntoIterator<Item = (i64, u64)>,
         downtimes: &[Range<i64>],
     ) -> Option<u64> {
-        Some(writer(changed, downtimes)?.total())
+        Some(supported(&writer(changed, downtimes)?, None)?.records)
     }
 
     fn silent(seconds: Range<i64>) -> impl Iterator<Item = (i64, u64)> {
@@ -321,6 +356,35 @@ mod tests {
         let retrying = writer(stalls().chain([(14, 120)]), &[]).unwrap();
         assert_eq!(retrying.total(), 80);
         assert_eq!(confirmed(&retrying, 100, 12_900), None);
+    }
+
+    #[test]
+    fn uneven_seconds_give_a_shortfall_only_if_the_log_confirms_it() {
+        let uneven = || [(2, 17), (3, 23), (35, 17), (36, 23)];
+        let judged = |estimate: Option<Estimate>, count| {
+            let estimate = estimate.unwrap();
+            let lines = LogLines {
+                count,
+                start_ms: 8_500,
+                end_ms: 16_900,
+                message: "could not publish".to_owned(),
+                is_error: true,
+            };
+            let outage_us = 8 * SECOND_US..17 * SECOND_US;
+            let logged = confirming_count(&[&lines], &[outage_us], &estimate);
+            supported(&estimate, logged).map(|shortfall| (shortfall.records, shortfall.logged))
+        };
+        let dropping = || writer(silent(8..17).chain(uneven()), &[]);
+        assert_eq!(judged(dropping(), 180), Some((180, Some(180))));
+        assert_eq!(judged(dropping(), 9), None);
+        // Before the fault it was making up for a slow start. That rate would confirm a higher count.
+        let slow_start = || (1..8).map(|second| (second, 28));
+        let hurried = || writer(silent(8..17).chain(uneven()).chain(slow_start()), &[]);
+        assert_eq!(judged(hurried(), 180), Some((180, Some(180))));
+        assert_eq!(judged(hurried(), 260), None);
+        // The healthy twin logs each retry, and then writes those records.
+        let retrying = writer(silent(8..17).chain(uneven()).chain([(17, 200)]), &[]);
+        assert_eq!(judged(retrying, 180), None);
     }
 
     #[test]
