@@ -20,7 +20,8 @@ fn the_demo_stops_before_its_build_if_memory_is_short() {
             "the first build takes about",
         ),
         (2, 0, "max", 3, "2147 MB are available"),
-        (8, 0, "3000000000", 3, "3000 MB are available"),
+        (8, 0, "2500000000", 3, "2500 MB are available"),
+        (8, 0, "3000000000", 0, "the first build takes about"),
     ] {
         let root = tempfile::tempdir().unwrap();
         let meminfo = format!(
