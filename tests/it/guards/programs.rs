@@ -59,9 +59,12 @@ async fn no_kind_of_command_reaches_a_broker_without_its_proxy_or_survives_the_r
 #[tokio::test]
 async fn a_proxy_on_the_brokers_port_opens_that_port_on_no_other_host() {
     let fake = Fake::start(State::Healthy);
-    let broker = TcpListener::bind("127.0.0.2:0").unwrap();
+    // Any connection of another test could take an ephemeral port before the proxy listens on it.
+    let port = (29_100..29_200)
+        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .unwrap();
+    let broker = TcpListener::bind(("127.0.0.2", port)).unwrap();
     broker.set_nonblocking(true).unwrap();
-    let port = broker.local_addr().unwrap().port();
     fake.write("request", REQUEST);
     fake.write_application(
         &format!(
