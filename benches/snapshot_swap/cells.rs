@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, RwLock};
 
 use arc_swap::ArcSwap;
 use chaos_common::ids::TopicName;
-use chaos_kafka::metadata::{Snapshot, SnapshotCell};
+use chaos_metadata::{Snapshot, SnapshotCell};
 use left_right::{Absorb, ReadHandle, WriteHandle};
 use rustc_hash::FxHashMap;
 use tokio::sync::watch;

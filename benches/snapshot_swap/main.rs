@@ -35,7 +35,7 @@ mod swap_rows;
 
 use std::sync::Arc;
 
-use chaos_kafka::metadata::Snapshot;
+use chaos_metadata::Snapshot;
 
 /// The number of snapshots that the writer cycles through.
 const POOL: u64 = 16;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Barrier};
 use std::thread;
 use std::time::Duration;
 
-use chaos_kafka::metadata::{Snapshot, SnapshotCell};
+use chaos_metadata::{Snapshot, SnapshotCell};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::cells::{Handles, Publish, ReadMany};

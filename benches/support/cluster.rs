@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chaos_common::ids::{
     BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicName, UpdateVersion,
 };
-use chaos_kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView};
+use chaos_metadata::{PartitionView, Snapshot, TopicMap, TopicView};
 
 pub(crate) const TOPIC: &str = "orders";
 
@@ -22,7 +22,6 @@ pub(crate) fn topic_view(partitions: i32) -> TopicView {
     let replicas = || -> Arc<[BrokerId]> { (1..=3).map(BrokerId).collect() };
     let partition = |index: i32| PartitionView {
         index: PartitionIndex(index),
-        error: None,
         named_leader: Some(BrokerId(index % 3 + 1)),
         epoch: Some(LeaderEpoch(0)),
         replicas: replicas(),

@@ -10,22 +10,9 @@ use std::path::{Path, PathBuf};
 use self::paths::{code_of, paths_of};
 
 /// A module, and the modules of its crate that it may not use. Cargo orders only whole crates.
-const FORBIDDEN: [(&str, &[&str]); 13] = [
+const FORBIDDEN: [(&str, &[&str]); 12] = [
     (
         "crates/kafka/src/wire",
-        &[
-            "event",
-            "metadata",
-            "core",
-            "net",
-            "admin",
-            "proxy",
-            "raft",
-            "zookeeper",
-        ],
-    ),
-    (
-        "crates/kafka/src/metadata",
         &[
             "event",
             "core",
@@ -50,15 +37,7 @@ const FORBIDDEN: [(&str, &[&str]); 13] = [
     ),
     (
         "crates/kafka/src/proxy",
-        &[
-            "event",
-            "metadata",
-            "core",
-            "net",
-            "admin",
-            "raft",
-            "zookeeper",
-        ],
+        &["event", "core", "net", "admin", "raft", "zookeeper"],
     ),
     ("crates/kafka/src/raft", &["core", "proxy", "zookeeper"]),
     ("crates/config/src/grammar", &["properties"]),

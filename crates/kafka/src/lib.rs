@@ -7,12 +7,11 @@
 //!
 //! The client knows nothing of plans or measurements; it reports to one [`event::ClientObserver`].
 //!
-//! It uses only `common`.
+//! It uses only `common` and `metadata`.
 
 pub mod admin;
 pub mod core;
 pub mod event;
-pub mod metadata;
 pub mod net;
 pub mod properties;
 pub mod proxy;

@@ -12,10 +12,10 @@ use chaos_common::ids::{HostPort, TopicName};
 use chaos_kafka::core::config::ProducerConfig;
 use chaos_kafka::core::open_batch::OpenBatch;
 use chaos_kafka::event::Failure;
-use chaos_kafka::metadata::ViewPool;
 use chaos_kafka::net::producer::{Producer, Record, TrySendError};
 use chaos_kafka::net::resolver::NameCache;
 use chaos_kafka::net::security::Security;
+use chaos_metadata::ViewPool;
 use chaos_recording::evidence::WAITING_AFTER;
 
 impl Client for Producer {

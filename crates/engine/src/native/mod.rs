@@ -15,8 +15,8 @@ use crate::native::client::ProducerFactory;
 use crate::workload::Starting;
 use crate::{Engine, EngineContext, EngineError, GroupHandle};
 use chaos_kafka::core::config::ProducerConfig;
-use chaos_kafka::metadata::ViewPool;
 use chaos_kafka::net::resolver::{NameCache, cache_ttl};
+use chaos_metadata::ViewPool;
 use chaos_model::ProducerSpec;
 
 /// The engine of this project's own producer.

@@ -21,13 +21,13 @@ use crate::core::numbering::Unsettled;
 use crate::core::sequences::Ticket;
 use crate::core::topic_queues::{PartitionQueue, TopicQueues};
 use crate::event::RecordTag;
-use crate::metadata::{Snapshot, TopicView};
 use crate::wire::batch::{Packing, single_record_bytes_max};
 use crate::wire::compression::Codec;
 use crate::wire::headers::Headers;
 use chaos_common::clock::Moment;
 use chaos_common::ids::{BrokerId, PartitionIndex, ProducerIdAndEpoch, TopicName};
 use chaos_common::sorted_map::push_compact;
+use chaos_metadata::{Snapshot, TopicView};
 
 /// Position of a partition's queue: topic slot, partition.
 pub(super) type QueueSlot = (usize, PartitionIndex);

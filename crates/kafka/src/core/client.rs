@@ -26,7 +26,6 @@ use crate::core::output::{Action, Output};
 use crate::core::problems::{ProblemKind, Problems};
 use crate::core::producer_id::ProducerIdState;
 use crate::event::{ClientEvent, DisconnectCause, Failure, RecordTag, UpdateReason};
-use crate::metadata::{Snapshot, TopicView, ViewPool};
 use crate::wire::error::ErrorCode;
 use crate::wire::frame::correlation_id_of;
 use crate::wire::outgoing::OutgoingFrame;
@@ -35,6 +34,7 @@ use crate::wire::producer_messages::{
 };
 use chaos_common::clock::Moment;
 use chaos_common::ids::{BrokerId, HostPort, PartitionIndex, TopicName, UpdateVersion};
+use chaos_metadata::{Snapshot, TopicView, ViewPool};
 
 /// The APIs that a producer uses after ApiVersions.
 const APIS: [ApiKey; 3] = [ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId];

@@ -12,12 +12,12 @@ use rand::seq::SliceRandom;
 
 use crate::core::client::ProducerCore;
 use crate::core::metadata::MetadataMachine;
-use crate::metadata::Snapshot;
 use crate::wire::error::ErrorCode;
 use chaos_common::clock::Moment;
 use chaos_common::ids::{
     BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicName, TopicPartition,
 };
+use chaos_metadata::Snapshot;
 
 #[derive(Debug)]
 pub(super) struct LeaderHints {

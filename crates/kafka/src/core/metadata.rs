@@ -16,7 +16,6 @@ use crate::core::backoff::ExponentialBackoff;
 use crate::core::config::ProducerConfig;
 use crate::core::interest::TopicInterest;
 use crate::event::UpdateReason;
-use crate::metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewPool};
 use crate::wire::error::ErrorCode;
 use crate::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 use chaos_common::clock::Moment;
@@ -25,6 +24,7 @@ use chaos_common::ids::{
     UpdateVersion,
 };
 use chaos_common::sorted_map::SortedMap;
+use chaos_metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewPool};
 
 /// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by
 /// KAFKA-10183 and KIP-497).
@@ -497,7 +497,6 @@ fn view_of(response: DecodedPartition, epoch: Option<LeaderEpoch>) -> PartitionV
     let replicas: Arc<[BrokerId]> = response.replicas.into();
     PartitionView {
         index: response.index,
-        error: response.error,
         named_leader: response.leader,
         epoch,
         isr: if *response.isr == *replicas {

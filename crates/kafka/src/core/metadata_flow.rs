@@ -13,10 +13,10 @@ use crate::core::config::RecoveryStrategy;
 use crate::core::metadata::{Accepted, UpdateRequest};
 use crate::core::output::Publication;
 use crate::event::{ClientEvent, DisconnectCause, MetadataOutcome, UpdateReason};
-use crate::metadata::{CountChange, LeaderChange, Snapshot, SnapshotChanges};
 use crate::wire::producer_messages::{decode_metadata, encode_metadata};
 use chaos_common::clock::Moment;
 use chaos_common::ids::BrokerId;
+use chaos_metadata::{CountChange, LeaderChange, Snapshot, SnapshotChanges};
 
 /// Before this version, brokers throttled by delaying the response (KIP-219).
 const FIRST_METADATA_VERSION_THAT_THROTTLES: i16 = 6;

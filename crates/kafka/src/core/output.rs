@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use crate::core::connections::{ConnectAttempt, ConnectionId};
 use crate::event::{BatchDelivery, ClientEvent, Failure, Outcome, RecordTag};
-use crate::metadata::Snapshot;
 use crate::wire::outgoing::OutgoingFrame;
 use chaos_common::clock::Moment;
 use chaos_common::ids::{PartitionIndex, TopicName};
+use chaos_metadata::Snapshot;
 
 /// Work for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]

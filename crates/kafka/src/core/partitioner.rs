@@ -7,8 +7,8 @@
 use rand::{Rng, RngExt};
 
 use crate::core::adaptive::LoadStats;
-use crate::metadata::TopicView;
 use chaos_common::ids::PartitionIndex;
+use chaos_metadata::TopicView;
 
 /// Java's murmur2 of a key: 32 bits, little-endian words.
 pub(crate) fn murmur2(key: &[u8]) -> i32 {

@@ -14,9 +14,9 @@ use crate::core::batch::{Batch, BatchSize};
 use crate::core::compression_ratio::CompressionRatio;
 use crate::core::partitioner::Sticky;
 use crate::core::sequences::Sequences;
-use crate::metadata::TopicView;
 use chaos_common::ids::{BrokerId, PartitionIndex, TopicName};
 use chaos_common::sorted_map::SortedMap;
+use chaos_metadata::TopicView;
 
 #[derive(Debug)]
 pub(super) struct TopicQueues {

@@ -7,11 +7,11 @@ use crate::core::client::ProducerCore;
 use crate::core::failure;
 use crate::core::partitioner::partition_of_key;
 use crate::event::{Failure, RecordTag};
-use crate::metadata::TopicView;
 use crate::net::producer::Record;
 use crate::net::shared::ProducerShared;
 use crate::wire::batch::single_record_bytes_max;
 use chaos_common::clock::Moment;
+use chaos_metadata::TopicView;
 
 /// Keeps the core locked from one record to the next, until the driver has work to do or a record
 /// is not appended.

@@ -18,7 +18,6 @@ use crate::core::memory::MemoryTicket;
 use crate::core::open_batch::OpenBatch;
 use crate::core::problems::Problems;
 use crate::event::{BlockedOn, ClientEvent, ClientObserver, Failure};
-use crate::metadata::{Snapshot, TopicView, ViewPool};
 use crate::net::appender::Appender;
 use crate::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::net::driver::{Connect, Driver};
@@ -28,6 +27,7 @@ use crate::net::shared::ProducerShared;
 use crate::wire::headers::Headers;
 use chaos_common::clock::{Clock, Moment};
 use chaos_common::ids::{BrokerId, HostPort, PartitionIndex, TopicName};
+use chaos_metadata::{Snapshot, TopicView, ViewPool};
 
 /// A record to send.
 #[derive(Clone, Copy, Debug)]

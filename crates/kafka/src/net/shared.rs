@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 use crate::core::client::ProducerCore;
 use crate::core::output::{Action, Output};
 use crate::event::{ClientObserver, Failure};
-use crate::metadata::SnapshotCell;
 use crate::net::doorbell::Doorbell;
 use chaos_common::clock::{Clock, Moment};
+use chaos_metadata::SnapshotCell;
 
 #[derive(Debug)]
 pub(crate) struct ProducerShared {

@@ -134,7 +134,6 @@ fn after_a_rebootstrap_a_lower_epoch_is_accepted_for_a_topic_with_an_id() {
     let mut cache = Cache::new();
     cache.update(cluster_metadata(2, vec![orders(7, 1, 5)]));
     cache.0.machine.rebootstrap();
-    assert!(cache.0.machine.snapshot().is_bootstrap());
     assert_eq!(cache.0.machine.snapshot().nodes[0].0, BrokerId(-1));
     cache.update(cluster_metadata(2, vec![orders(7, 2, 4)]));
     assert_eq!(cache.leader(0), Some((2, Some(4))));

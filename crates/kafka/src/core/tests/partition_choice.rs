@@ -9,10 +9,10 @@ use super::lab::{Lab, START, cluster_metadata, config, ms, partition, topic, top
 use crate::core::accumulator::{Accumulator, Append, Appended};
 use crate::core::metadata::MetadataMachine;
 use crate::event::{ClientEvent, RecordTag};
-use crate::metadata::Snapshot;
 use crate::wire::headers::Headers;
 use chaos_common::clock::Moment;
 use chaos_common::ids::{BrokerId, HostPort, PartitionIndex, TopicName};
+use chaos_metadata::Snapshot;
 
 struct Queues {
     accumulator: Accumulator,

@@ -386,10 +386,12 @@ fn with_every_node_in_backoff_the_client_goes_back_to_its_bootstrap_list() {
             .iter()
             .any(|event| matches!(event, ClientEvent::Rebootstrapped { .. }))
     );
-    assert!(lab.core.snapshot().is_bootstrap());
+    // The nodes of the bootstrap list have negative IDs.
+    assert!(lab.core.snapshot().nodes[0].0 < BrokerId(0));
     lab.dead.clear();
     lab.run(ms(2_500));
-    assert!(!lab.core.snapshot().is_bootstrap());
+    let nodes = &lab.core.snapshot().nodes;
+    assert!(nodes.iter().all(|(id, _)| *id >= BrokerId(0)));
 }
 
 #[test]

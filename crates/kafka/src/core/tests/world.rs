@@ -17,11 +17,11 @@ use crate::core::connections::{ConnectAttempt, ConnectionId};
 use crate::core::memory::MemoryTicket;
 use crate::core::output::{Action, Publication};
 use crate::event::{Outcome, RecordTag};
-use crate::metadata::Snapshot;
 use crate::wire::headers::Headers;
 use crate::wire::producer_messages::DecodedMetadata;
 use chaos_common::clock::Moment;
 use chaos_common::ids::{BrokerId, HostPort, PartitionIndex, UpdateVersion};
+use chaos_metadata::Snapshot;
 
 pub(super) const BROKERS: i32 = 3;
 const ENDPOINTS: [(i32, &str, i32); 3] = [

@@ -20,7 +20,7 @@ pub struct ViewPool(Arc<Mutex<FxHashMap<TopicName, Vec<Weak<TopicView>>>>>);
 
 impl ViewPool {
     /// Returns an equal snapshot.
-    pub(crate) fn share(&self, mut snapshot: Snapshot) -> Arc<Snapshot> {
+    pub fn share(&self, mut snapshot: Snapshot) -> Arc<Snapshot> {
         let mut pool = self.0.lock();
         for (name, view) in &mut snapshot.topics {
             let known = pool.entry(name.clone()).or_default();

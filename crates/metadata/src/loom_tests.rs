@@ -88,10 +88,7 @@ mod parts {
 }
 
 fn snapshot(version: u64) -> Snapshot {
-    Snapshot {
-        update_version: UpdateVersion(version),
-        ..Snapshot::default()
-    }
+    Snapshot::bootstrap(&[], UpdateVersion(version))
 }
 
 /// Repeatedly reads the version, checks the snapshot and waits for a higher version, until the

@@ -51,12 +51,12 @@ impl SnapshotCell {
     }
 
     /// Replaces the snapshot without waking waiters, as the Java client does on a rebootstrap.
-    pub(crate) fn publish_silently(&self, snapshot: Arc<Snapshot>) {
+    pub fn publish_silently(&self, snapshot: Arc<Snapshot>) {
         self.current.store(snapshot);
     }
 
     /// Watches the version.
-    pub(crate) fn watch(&self) -> watch::Receiver<UpdateVersion> {
+    pub fn watch(&self) -> watch::Receiver<UpdateVersion> {
         self.version.subscribe()
     }
 }
