@@ -161,20 +161,23 @@ impl Seconds {
     fn steady_rate(&self) -> Option<Rate> {
         let rate = self.with_rate(self.mean())?;
         // A record near the end of a second can count in the next one, which makes a difference of two.
-        (rate.jitter <= (rate.per_second * RATE_TOLERANCE).max(2.0)).then_some(rate)
+        let is_even = rate.jitter <= (rate.per_second * RATE_TOLERANCE).max(2.0);
+        (is_even && !self.0.contains(&0)).then_some(rate)
     }
 
-    /// The median, which neither late acknowledgements nor a short catch-up move.
+    /// The median of the seconds with records, which neither late acknowledgements nor a short
+    /// catch-up move.
     fn usual_rate(mut self) -> Option<Rate> {
+        self.0.retain(|records| *records > 0);
         self.0.sort_unstable();
         self.with_rate(*self.0.get(self.0.len() / 2)? as f64)
     }
 
-    /// `None` unless there are enough seconds, and each has records.
+    /// `None` unless there are enough seconds.
     fn with_rate(&self, per_second: f64) -> Option<Rate> {
         let fewest = *self.0.iter().min()?;
         let most = *self.0.iter().max()?;
-        (self.0.len() >= BASELINE_SECONDS_MIN && fewest > 0).then(|| Rate {
+        (self.0.len() >= BASELINE_SECONDS_MIN).then(|| Rate {
             per_second,
             jitter: (most - fewest).max(1) as f64,
             measured_seconds: self.0.len(),
@@ -238,10 +241,9 @@ fn estimate(
         .find_map(Seconds::steady_rate);
     let is_steady = steady.is_some();
     let rate = steady.or_else(|| {
-        let after = (fault_second..last_second).map(records_in);
-        let mut all = before.0;
-        all.extend(after.filter(|records| *records > 0));
-        Seconds(all).usual_rate()
+        let usual = Seconds((0..last_second).map(records_in).collect()).usual_rate()?;
+        // A writer that pauses between batches has never kept up the rate of its busy seconds.
+        (before.mean() >= usual.per_second * (1.0 - RATE_TOLERANCE)).then_some(usual)
     })?;
     let per_second = rate.per_second;
 
@@ -385,6 +387,18 @@ mod tests {
         // The healthy twin logs each retry, and then writes those records.
         let retrying = writer(silent(8..17).chain(uneven()).chain([(17, 200)]), &[]);
         assert_eq!(judged(retrying, 180), None);
+        // The acknowledgements of one second before the fault came in the next.
+        let late = || silent(8..17).chain(uneven()).chain([(5, 0), (6, 40)]);
+        assert_eq!(judged(writer(late(), &[]), 180), Some((180, Some(180))));
+        assert_eq!(judged(writer(late().chain([(17, 200)]), &[]), 180), None);
+    }
+
+    #[test]
+    fn a_writer_that_pauses_between_batches_has_no_rate() {
+        for period in [2, 3] {
+            let pauses = (0..40).step_by(period).map(|second| (second, 0));
+            assert!(writer(pauses.chain(silent(8..17)), &[]).is_none());
+        }
     }
 
     #[test]
