@@ -96,8 +96,8 @@ help:
 
 .PHONY: demo
 demo: setup ## set up, build without optimisation, and run a plan on a real cluster
-	@[ -x $(TARGET)/debug/chaos ] || scripts/build-estimate
-	$(DEV) CARGO_INCREMENTAL=0 cargo build $(LOCKED) $(FEATURES) --bin chaos
+	@jobs=default; [ -x $(TARGET)/debug/chaos ] || jobs=$$(scripts/build-estimate) || exit; \
+	  $(DEV) CARGO_INCREMENTAL=0 CARGO_BUILD_JOBS=$${CARGO_BUILD_JOBS:-$$jobs} cargo build $(LOCKED) $(FEATURES) --bin chaos
 	@$(if $(filter file,$(origin PLAN)),,echo 'demo: this build is not optimised, so a high rate can end UNKNOWN; "make build" gives a fast one')
 	$(TARGET)/debug/chaos run $(PLAN) --kafka $(KAFKA)
 

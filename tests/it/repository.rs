@@ -9,19 +9,14 @@ use crate::program::{chaos, text};
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 #[test]
-fn the_demo_stops_before_its_build_if_memory_is_short() {
-    for (free_gib, swap_gib, limit, code, words) in [
-        (8, 0, "max", 0, "the first build takes about"),
-        (
-            2,
-            4,
-            "9223372036854771712",
-            0,
-            "the first build takes about",
-        ),
-        (2, 0, "max", 3, "2147 MB are available"),
-        (8, 0, "2500000000", 3, "2500 MB are available"),
-        (8, 0, "3000000000", 0, "the first build takes about"),
+fn the_demo_starts_only_as_many_compilers_as_the_memory_holds() {
+    for (free_gib, swap_gib, limit, jobs, words) in [
+        (64, 0, "max", "16\n", "takes about 4 minutes"),
+        (8, 0, "max", "5\n", "takes about 6 minutes"),
+        (1, 4, "9223372036854771712", "3\n", "takes about 8 minutes"),
+        (8, 0, "3000000000", "1\n", "takes about 19 minutes"),
+        (1, 0, "max", "", "1073 MB are available"),
+        (8, 0, "1500000000", "", "1500 MB are available"),
     ] {
         let root = tempfile::tempdir().unwrap();
         let meminfo = format!(
@@ -38,13 +33,16 @@ fn the_demo_stops_before_its_build_if_memory_is_short() {
         }
         let output = Command::new(Path::new(ROOT).join("scripts/build-estimate"))
             .arg(root.path())
+            // nproc prints this.
+            .env("OMP_NUM_THREADS", "16")
+            .env_remove("OMP_THREAD_LIMIT")
             .output()
             .unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(
-            output.status.code() == Some(code) && text.contains(words),
-            "{text}"
-        );
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(message.contains(words), "{message}");
+        assert_eq!(String::from_utf8(output.stdout).unwrap(), jobs);
+        let code = if jobs.is_empty() { 3 } else { 0 };
+        assert_eq!(output.status.code(), Some(code));
     }
 }
 
