@@ -1,15 +1,16 @@
 //! In every recording, a cause follows from its events: it stays if the plan and the names of the
 //! steps change, and goes with the events.
 //!
-//! The tests over all recordings take minutes, so `make it` takes every fifth one.
+//! All recordings take minutes, so `make it` takes every fifth one.
 //! `make test-slow` takes all.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
+use std::{fs, iter, thread};
 
 use chaos_recording::event_reader::EventReader;
 use chaos_report::replay::Replay;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use toml::Table;
@@ -135,20 +136,26 @@ fn recordings() -> impl Iterator<Item = (String, TempDir)> {
     }))
 }
 
-fn events(folder: &Path) -> Vec<Value> {
-    EventReader::open(folder)
-        .unwrap()
-        .map(|event| serde_json::to_value(event.unwrap()).unwrap())
-        .collect()
+/// An event, and its line in `facts.jsonl`.
+struct Event {
+    fields: Value,
+    line: String,
+}
+
+fn events(folder: &Path) -> Vec<Event> {
+    let mut events = Vec::new();
+    for event in EventReader::open(folder).unwrap() {
+        let fields = serde_json::to_value(event.unwrap()).unwrap();
+        let line = fields.to_string();
+        events.push(Event { fields, line });
+    }
+    events
 }
 
 /// Replaces the events of a run, and returns each client with each of its causes.
-fn causes(folder: &Path, events: impl Iterator<Item = Value>) -> BTreeSet<(String, String)> {
-    fs::write(
-        folder.join("facts.jsonl"),
-        String::from_iter(events.map(|event| event.to_string() + "\n")),
-    )
-    .unwrap();
+fn causes(folder: &Path, lines: impl Iterator<Item = String>) -> BTreeSet<(String, String)> {
+    let text = String::from_iter(lines.map(|line| line + "\n"));
+    fs::write(folder.join("facts.jsonl"), text).unwrap();
     let run: Value = serde_json::from_str(&Replay::read(folder).unwrap().json().unwrap()).unwrap();
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let pair = |client: &Value, outage: &Value| {
@@ -228,53 +235,58 @@ fn misleading(text: &str) -> String {
     plan.to_string()
 }
 
-#[test]
-fn the_text_of_the_plan_and_the_names_of_its_steps_change_no_cause() {
-    let mut count = 0;
-    for (name, folder) in recordings() {
-        let events = events(folder.path());
-        let expected = causes(folder.path(), events.iter().cloned());
-        // In the first two releases, the name of a step is the only record of its effect.
-        let has_effects = events.iter().any(|event| event["event"] == "step");
-        let changed = events.into_iter().map(|mut event| {
-            if let Some(plan) = event["plan_text"].as_str().map(misleading) {
-                event["plan_text"] = json!(plan);
-            }
-            if let Some(action) = event["action"].as_str()
-                && has_effects
-                && event["fact"] == "step_requested"
-            {
-                event["action"] = json!(if action == "kill" {
-                    "power-loss".to_owned()
-                } else {
-                    format!("other-{action}")
-                });
-            }
-            event
-        });
-        assert_eq!(causes(folder.path(), changed), expected, "{name}");
-        count += expected.len();
+/// The lines of the events, with a misleading plan and other names for the steps.
+fn with_other_plan(events: &[Event]) -> impl Iterator<Item = String> {
+    // In the first two releases, the name of a step is the only record of its effect.
+    let has_effects = events.iter().any(|event| event.fields["event"] == "step");
+    events.iter().map(move |Event { fields, line }| {
+        let replaced = |key: &str, text: String| {
+            let mut fields = fields.clone();
+            fields[key] = json!(text);
+            fields.to_string()
+        };
+        if let Some(plan) = fields["plan_text"].as_str() {
+            return replaced("plan_text", misleading(plan));
+        }
+        if !has_effects || fields["fact"] != "step_requested" {
+            return line.clone();
+        }
+        match fields["action"].as_str().unwrap() {
+            "kill" => replaced("action", "power-loss".to_owned()),
+            action => replaced("action", format!("other-{action}")),
+        }
+    })
+}
+
+/// Returns the number of causes.
+fn check(name: &str, folder: &Path) -> usize {
+    let events = events(folder);
+    let expected = causes(folder, events.iter().map(|event| event.line.clone()));
+    assert_eq!(causes(folder, with_other_plan(&events)), expected, "{name}");
+
+    for (is_evidence, needing) in EVIDENCE {
+        let others = events.iter().filter(|event| !is_evidence(&event.fields));
+        let mut left = causes(folder, others.map(|event| event.line.clone()));
+        left.retain(|(_, cause)| needing.contains(&cause.as_str()));
+        assert!(left.is_empty(), "{name} keeps {left:?} without its events");
     }
-    assert!(count >= 100, "{count}");
+    expected.len()
 }
 
 #[test]
-fn a_cause_goes_with_its_events() {
-    let mut left = Vec::new();
-    for (name, folder) in recordings() {
-        let events = events(folder.path());
-        for (is_evidence, needing) in EVIDENCE {
-            let mut found = causes(
-                folder.path(),
-                events.iter().filter(|event| !is_evidence(event)).cloned(),
-            );
-            found.retain(|(_, cause)| needing.contains(&cause.as_str()));
-            left.extend(
-                found
-                    .into_iter()
-                    .map(|(client, cause)| format!("{name}: {client} has {cause}")),
-            );
-        }
-    }
-    assert!(left.is_empty(), "{}", left.join("\n"));
+fn a_cause_goes_with_its_events_and_not_with_the_plan() {
+    let recordings = Mutex::new(recordings());
+    let next = || recordings.lock().next();
+    let check_some = || -> usize {
+        let taken = iter::from_fn(next);
+        taken
+            .map(|(name, folder)| check(&name, folder.path()))
+            .sum()
+    };
+    // On one thread, it would end minutes after all other tests.
+    let count = thread::scope(|scope| {
+        let other = scope.spawn(check_some);
+        check_some() + other.join().unwrap()
+    });
+    assert!(count >= 100, "{count}");
 }
