@@ -109,7 +109,7 @@ pub(super) fn named<'a>(
     }
 }
 
-/// Whether [`of_input`] would find an ID in a record that has not been sent yet.
+/// Whether [`input_id`] would find an ID in a record that has not been sent yet.
 pub fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
     let headers = record.headers;
     let value = record.value.unwrap_or_default();
