@@ -153,8 +153,12 @@ fn downtimes(app: &App, written: &BTreeMap<i64, u64>) -> Vec<Range<i64>> {
 struct Seconds(Vec<u64>);
 
 impl Seconds {
+    fn total(&self) -> f64 {
+        self.0.iter().sum::<u64>() as f64
+    }
+
     fn mean(&self) -> f64 {
-        self.0.iter().sum::<u64>() as f64 / self.0.len() as f64
+        self.total() / self.0.len() as f64
     }
 
     /// The mean, if the seconds are even.
@@ -243,7 +247,8 @@ fn estimate(
     let rate = steady.or_else(|| {
         let usual = Seconds((0..last_second).map(records_in).collect()).usual_rate()?;
         // A writer that pauses between batches has never kept up the rate of its busy seconds.
-        (before.mean() >= usual.per_second * (1.0 - RATE_TOLERANCE)).then_some(usual)
+        let due_before = usual.per_second * before.0.len() as f64;
+        (before.total() >= due_before * (1.0 - RATE_TOLERANCE)).then_some(usual)
     })?;
     let per_second = rate.per_second;
 
@@ -391,6 +396,12 @@ mod tests {
         let late = || silent(8..17).chain(uneven()).chain([(5, 0), (6, 40)]);
         assert_eq!(judged(writer(late(), &[]), 180), Some((180, Some(180))));
         assert_eq!(judged(writer(late().chain([(17, 200)]), &[]), 180), None);
+    }
+
+    #[test]
+    fn an_outage_from_the_first_second_leaves_the_usual_rate() {
+        let written = BTreeMap::from_iter((9..40).map(|second| (second, 20)));
+        assert_eq!(estimate(&written, 0, &[]).unwrap().total(), 180);
     }
 
     #[test]
