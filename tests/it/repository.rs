@@ -15,8 +15,8 @@ fn the_demo_starts_only_as_many_compilers_as_the_memory_holds() {
         (8, 0, "max", "5\n", "takes about 6 minutes"),
         (1, 4, "9223372036854771712", "3\n", "takes about 8 minutes"),
         (8, 0, "3000000000", "1\n", "takes about 19 minutes"),
-        (1, 0, "max", "", "1073 MB are available"),
-        (8, 0, "1500000000", "", "1500 MB are available"),
+        (2, 0, "max", "", "2147 MB are available"),
+        (8, 0, "2500000000", "", "2500 MB are available"),
     ] {
         let root = tempfile::tempdir().unwrap();
         let meminfo = format!(
