@@ -13,7 +13,7 @@ use chaos_common::clock::Moment;
 use chaos_common::ids::{BrokerId, ProducerIndex, TopicPartition};
 use chaos_kafka::proxy::{Body, Call, ConnectionSource, Produce};
 use chaos_kafka::wire::error::ErrorCode;
-use chaos_recording::apps::{AppEvent, Client, ConnectionProblem, reader_of};
+use chaos_recording::apps::{AppEvent, Client, ClientWork, ConnectionProblem, reader_of};
 use chaos_recording::event::Event;
 
 /// Maximum number of failed connections per broker and second that get their own event. All are
@@ -34,6 +34,10 @@ pub(super) struct Connection {
     pub(super) has_produced: bool,
     pub(super) is_of_transactions: bool,
     client_id: String,
+    /// Its name and version, from ApiVersions.
+    software: Option<(String, String)>,
+    /// The last kind of work that was reported for it.
+    work: Option<ClientWork>,
     pub(super) in_flight: InFlight,
     pub(super) calls: Vec<Arc<Call>>,
     pub(super) signals: ConnectionSignals,
@@ -153,6 +157,8 @@ impl Tracker {
             has_produced: false,
             is_of_transactions: false,
             client_id: String::new(),
+            software: None,
+            work: None,
             in_flight: InFlight::default(),
             calls: Vec::new(),
             signals: ConnectionSignals::default(),
@@ -201,23 +207,41 @@ impl Tracker {
     pub(super) fn client(
         &mut self,
         at: Moment,
-        connection: &Connection,
+        connection: &mut Connection,
         software: Option<&(String, String)>,
     ) {
+        if software.is_some() {
+            connection.software = software.cloned();
+        }
+        let client = self.client_of(connection, software);
+        self.emit_once(at, AppEvent::Client(client));
+    }
+
+    fn client_of(&self, connection: &Connection, software: Option<&(String, String)>) -> Client {
         let (software, version) = software.cloned().unzip();
         let client_id = if self.outbox.role == Role::App {
             connection.client_id.clone()
         } else {
             self.outbox.name.clone()
         };
-        self.emit_once(
-            at,
-            AppEvent::Client(Client {
-                software,
-                version,
-                client_id,
-            }),
-        );
+        Client {
+            software,
+            version,
+            client_id,
+        }
+    }
+
+    /// An application can write with one library and read with another.
+    pub(super) fn report_work(&mut self, connection: &mut Connection, call: &Call) {
+        let work = match call.body {
+            Body::Produce(_) => ClientWork::Writes,
+            Body::Fetch(_) | Body::Member(_) => ClientWork::Reads,
+            _ => return,
+        };
+        if connection.work.replace(work) != Some(work) && self.outbox.role == Role::App {
+            let client = self.client_of(connection, connection.software.as_ref());
+            self.emit_once(call.sent_at, AppEvent::ClientWork { client, work });
+        }
     }
 
     fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {

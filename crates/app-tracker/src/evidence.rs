@@ -1,6 +1,7 @@
 //! What the wire shows about the reason for a stall. Pure.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
@@ -17,7 +18,7 @@ use chaos_common::ordering::Order;
 use chaos_kafka::proxy::{Body, Call};
 use chaos_kafka::wire::error::ErrorCode;
 use chaos_kafka::wire::names::api_name;
-use chaos_recording::apps::{AppEvent, ConnectionProblem, ProcessState, Response, Stall};
+use chaos_recording::apps::{AppEvent, ConnectionProblem, LastActivity, ProcessState, Response, Stall};
 
 /// Errors from this long before a stall are shown with it.
 const ERRORS_BEFORE_STALL: Duration = Duration::from_secs(5);
@@ -31,6 +32,14 @@ const GROUP_REQUEST_WITHIN: Duration = Duration::from_secs(10);
 const BUSY_CONNECTION: Duration = RESOLUTION;
 
 const RESPONSES_MAX: usize = 6;
+
+fn response((api, error): (i16, Option<i16>), at: Moment, now: Moment) -> Response {
+    Response {
+        api: api_name(api),
+        error: error.map(|code| ErrorCode(code).name()),
+        ago_us: now.micros_from(at),
+    }
+}
 
 impl Tracker {
     /// Attaches the most informative responses: errors around the start of the stall, then the
@@ -49,22 +58,22 @@ impl Tracker {
             .map(|(key, at)| (*at, *key))
             .collect();
         responses.retain(|(at, (api, error))| {
-            *api != ApiKey::ApiVersions as i16 && (error.is_none() || *at >= from)
+            let is_news = error
+                .is_none_or(|code| *at >= from && !ErrorCode(code).is_protocol_step(Some(*api)));
+            *api != ApiKey::ApiVersions as i16 && is_news
         });
         responses.order_by_key(|(at, (_, error))| (error.is_none(), Reverse(*at)));
         responses.truncate(RESPONSES_MAX);
         responses.sort_unstable();
-        let response = |(at, (api, error)): (Moment, (i16, Option<i16>))| Response {
-            api: api_name(api),
-            error: error.map(|code| ErrorCode(code).name()),
-            ago_us: now.micros_from(at),
-        };
-        let responses = responses.into_iter().map(response).collect();
+        let responses = responses
+            .into_iter()
+            .map(|(at, key)| response(key, at, now))
+            .collect();
         let last_failure = self
             .signals
             .attempts
             .last_failure(stall.instance, from, now);
-        self.stalled_from = Some(self.stalled_from.map_or(from, |earlier| earlier.min(from)));
+        self.has_stalled = true;
         self.outbox.event(
             now,
             AppEvent::Stall(Box::new(Stall {
@@ -100,19 +109,44 @@ impl Tracker {
         lines: Vec<Masked>,
         error: Option<(Masked, Moment)>,
     ) {
-        if let Some(from) = self.stalled_from {
-            let error = error
-                .filter(|(_, logged_at)| *logged_at >= from)
-                .map(|(line, _)| line);
-            self.outbox.event(
-                at,
-                AppEvent::LastOutput {
-                    instance,
-                    lines,
-                    error,
-                },
-            );
+        let (error, logged_at) = error.unzip();
+        self.outbox.event(
+            at,
+            AppEvent::LastOutput {
+                instance,
+                lines,
+                error,
+                error_ago_us: logged_at.map(|logged_at| at.micros_from(logged_at)),
+            },
+        );
+    }
+
+    /// The process of an instance is about to end, or the load is.
+    pub(super) fn report_last_activity(&mut self, now: Moment, index: u32) {
+        let Some(instance) = self.instances.get(&index) else {
+            return;
+        };
+        if self.outbox.role != Role::App || !instance.is_up() {
+            return;
         }
+        let own = instance.responses.iter();
+        let own = own.filter(|(_, at)| **at >= instance.started_at);
+        let mut waiting = BTreeSet::new();
+        for connection in self.connections_of(instance) {
+            waiting.extend(connection.calls.iter().map(|call| api_name(call.api)));
+        }
+        let attempts = &self.signals.attempts;
+        let ago_us = |at: Moment| (at >= instance.started_at).then(|| now.micros_from(at));
+        let activity = LastActivity {
+            instance: index,
+            responses: own.map(|(key, at)| response(*key, *at, now)).collect(),
+            failures: attempts.failures(Some(index), instance.started_at, now),
+            waiting: Vec::from_iter(waiting),
+            attempted_ago_us: attempts.last_attempt(Some(index)).and_then(ago_us),
+            left_ago_us: instance.left_at.and_then(ago_us),
+        };
+        self.outbox
+            .event(now, AppEvent::LastActivity(Box::new(activity)));
     }
 
     pub(super) fn report_unanswered(

@@ -60,6 +60,7 @@ pub(super) struct Instance {
     pub(super) is_reading: bool,
     /// `None`: a client of a group.
     pub(super) state: Option<ProcessState>,
+    pub(super) started_at: Moment,
     pub(super) stopping_at: Option<Moment>,
     pub(super) has_connected: bool,
     pub(super) counts: WireCounts,

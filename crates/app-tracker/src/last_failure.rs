@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::timing::RESOLUTION;
 use chaos_common::clock::Moment;
 use chaos_common::ids::BrokerId;
+use chaos_common::ordering::Order;
 use chaos_recording::apps::{Failure, LastFailure};
 
 /// The instance is `None` for a lookup, which any of them may have made.
@@ -12,7 +13,8 @@ use chaos_recording::apps::{Failure, LastFailure};
 pub(super) struct Attempts {
     /// The last request, connection or lookup.
     last: BTreeMap<Option<u32>, Moment>,
-    failures: BTreeMap<Option<u32>, (Moment, BrokerId, Failure)>,
+    /// The latest of each instance, broker and kind.
+    failures: BTreeMap<(Option<u32>, BrokerId, Failure), Moment>,
     /// Until then, attempts may have gone to an address at which the proxy did not listen.
     pub(super) unseen_until: Moment,
 }
@@ -35,7 +37,41 @@ impl Attempts {
         node: BrokerId,
         failure: Failure,
     ) {
-        self.failures.insert(instance, (at, node, failure));
+        self.failures.insert((instance, node, failure), at);
+    }
+
+    pub(super) fn last_attempt(&self, instance: Option<u32>) -> Option<Moment> {
+        let attempts = self
+            .last
+            .iter()
+            .filter(|(other, _)| concerns(instance, **other));
+        attempts.map(|(_, at)| *at).max()
+    }
+
+    /// The latest failure of each broker and kind since `from`, the oldest first.
+    pub(super) fn failures(
+        &self,
+        instance: Option<u32>,
+        from: Moment,
+        now: Moment,
+    ) -> Vec<LastFailure> {
+        let mut failures = Vec::new();
+        for ((other, node, failure), at) in &self.failures {
+            if !concerns(instance, *other) || *at < from {
+                continue;
+            }
+            let silent_since = self.last_attempt(instance).unwrap_or(*at).max(*at);
+            // A client that is closing says goodbye first.
+            let is_silent = silent_since.since(*at) <= RESOLUTION && self.unseen_until < *at;
+            failures.push(LastFailure {
+                failure: failure.clone(),
+                node: *node,
+                ago_us: now.micros_from(*at),
+                silent_us: is_silent.then(|| now.micros_from(silent_since)),
+            });
+        }
+        failures.order_by_key(|failure| -failure.ago_us);
+        failures
     }
 
     /// The last failure, unless it was before `from`.
@@ -45,24 +81,6 @@ impl Attempts {
         from: Moment,
         now: Moment,
     ) -> Option<LastFailure> {
-        let failures = self
-            .failures
-            .iter()
-            .filter(|(other, (at, ..))| concerns(instance, **other) && *at >= from);
-        let (at, node, failure) = failures.map(|(_, last)| last).max_by_key(|(at, ..)| *at)?;
-        let attempts = self
-            .last
-            .iter()
-            .filter(|(other, _)| concerns(instance, **other));
-        let silent_since = attempts.map(|(_, at)| *at).fold(*at, Moment::max);
-        // A client that is closing says goodbye first.
-        let is_silent = silent_since.since(*at) <= RESOLUTION && self.unseen_until < *at;
-        let silent_us = is_silent.then(|| now.micros_from(silent_since));
-        Some(LastFailure {
-            failure: failure.clone(),
-            node: *node,
-            ago_us: now.micros_from(*at),
-            silent_us,
-        })
+        self.failures(instance, from, now).pop()
     }
 }

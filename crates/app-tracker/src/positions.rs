@@ -41,7 +41,7 @@ impl Tracker {
         };
         let is_working = self.inputs().any(|(_, read)| has_work(read))
             || self.writes_for_prefetched_input(now, age.unwrap_or_default());
-        (will_commit && self.stalled_from.is_none()) || (running().next().is_some() && is_working)
+        (will_commit && !self.has_stalled) || (running().next().is_some() && is_working)
     }
 
     /// Whether it still writes, this long after it last received records. Without commits, nothing

@@ -199,6 +199,9 @@ impl Tracker {
     }
 
     pub(super) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
+        if state == ProcessState::Stopping {
+            self.report_last_activity(at, index);
+        }
         let is_new = self.state(index) == ProcessState::Exited;
         let may_be_silent = self.may_be_silent();
         let instance = instance_of(&mut self.instances, index);
@@ -206,6 +209,7 @@ impl Tracker {
         instance.interrupt(at);
         if is_new {
             instance.generation += 1;
+            instance.started_at = at;
             instance.stopping_at = None;
             instance.has_connected = false;
             instance.process = self.metrics.processes;
@@ -267,6 +271,7 @@ impl Tracker {
     pub(super) fn exited(&mut self, at: Moment, exit: Exit) {
         let index = exit.instance;
         let is_done = exit.is_done();
+        self.report_last_activity(at, index);
         if exit.is_restarted {
             self.restarts.add(at);
         }
@@ -320,6 +325,9 @@ impl Tracker {
     /// run was cut short has had no grace period. A group still has the drain to recover in.
     pub(super) fn close(&mut self, at: Moment) {
         if self.outbox.role == Role::App {
+            for index in Vec::from_iter(self.instances.keys().copied()) {
+                self.report_last_activity(at, index);
+            }
             let has_process = self.has_process();
             let down = self
                 .instances

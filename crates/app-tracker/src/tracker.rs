@@ -61,8 +61,8 @@ pub struct Tracker {
     pub(super) has_backlog: bool,
     /// The last acknowledgement of one of its outputs.
     pub(super) written_at: Option<Moment>,
-    /// Shortly before the start of its first stall that never ended.
-    pub(super) stalled_from: Option<Moment>,
+    /// A stall that never ended has been reported.
+    pub(super) has_stalled: bool,
     pub(super) liveness: Liveness,
     pub(super) rules: Rules,
     pub(super) resends: Resends,
@@ -241,6 +241,7 @@ impl Tracker {
             }
             _ => self.coordinator_request(index, call),
         }
+        self.report_work(connection, call);
         self.follow_authentication(index, connection, call);
         self.follow_coordinator(index, connection.node, call);
         self.resends.request(index, call);
@@ -453,14 +454,9 @@ impl Tracker {
 
     fn note_response(&mut self, at: Moment, index: u32, api: i16, errors: &BTreeSet<i16>) {
         let instance = instance_of(&mut self.instances, index);
-        if !errors
-            .iter()
-            .any(|code| ErrorCode(*code).is_protocol_step(Some(api)))
-        {
-            instance
-                .responses
-                .insert((api, errors.first().copied()), at);
-        }
+        instance
+            .responses
+            .insert((api, errors.first().copied()), at);
         if matches!(
             ApiKey::try_from(api),
             Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)

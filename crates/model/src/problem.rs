@@ -17,6 +17,8 @@ pub enum Kind {
     Failed,
     Crash,
     Hang,
+    /// A process ended by itself, and that does not fail the run, as when the plan restarts it.
+    Exit,
     Reordered,
     Duplicated,
     /// An expectation, a check or a step failed.
@@ -29,6 +31,8 @@ pub enum Kind {
     /// A steady writer did not make up a stall.
     Shortfall,
     Lag,
+    /// Records took much longer than before.
+    Latency,
     Outage,
     /// Retention or a step deleted records.
     Deleted,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::api_error::ApiError;
 pub use self::counts::{AppAudit, AppSecond, WireCounts};
-pub use self::progress::{Failure, LastFailure, Progress, Response, Stall, StallKind};
+pub use self::progress::{Failure, LastActivity, LastFailure, Progress, Response, Stall, StallKind};
 use super::event::Event;
 use chaos_common::ids::{
     AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition,
@@ -199,12 +199,22 @@ pub enum AppEvent {
         instance: u32,
         last: LastFailure,
     },
-    /// What a stalled instance had printed before it was stopped.
+    /// What an instance had printed before it was stopped.
     LastOutput {
         instance: u32,
         lines: Vec<Masked>,
-        /// The first line of the last series of errors, unless that was over before the stall.
+        /// The first line of the last series of errors.
         error: Option<Masked>,
+        /// When that series ended. Runs up to 2.0.0 have only an error that did not precede a stall.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        error_ago_us: Option<i64>,
+    },
+    /// Once for each process: when it is signalled, when it exits, or when the load ends.
+    LastActivity(Box<LastActivity>),
+    /// The first request of this kind from one of its clients.
+    ClientWork {
+        client: Client,
+        work: ClientWork,
     },
     /// A commit moved the group's offset back, and the records were fetched again or the offset
     /// stayed there.
@@ -517,6 +527,14 @@ pub struct Client {
     pub software: Option<String>,
     pub version: Option<String>,
     pub client_id: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ClientWork {
+    Writes,
+    /// It fetches, or is a member of a group.
+    Reads,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -244,6 +244,7 @@ impl Apps {
                 instance,
                 lines,
                 error,
+                ..
             } => {
                 waits.last_output.insert(instance, (lines, error));
             }

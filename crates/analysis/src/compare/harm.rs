@@ -87,6 +87,7 @@ fn serialize_kind<S: Serializer>(kind: &Kind, serializer: S) -> Result<S::Ok, S:
     match kind {
         Kind::Crash => serializer.serialize_str("crashes"),
         Kind::Hang => serializer.serialize_str("hangs"),
+        Kind::Exit => serializer.serialize_str("exits"),
         Kind::NotMet => serializer.serialize_str("failed_checks"),
         Kind::ClientBug => serializer.serialize_str("client_bugs"),
         Kind::Outage => serializer.serialize_str("client_outage"),
@@ -217,12 +218,14 @@ fn amounts(problem: &Problem, findings: &Findings) -> Vec<(Kind, Count)> {
             Some((problem.kind, records))
         }
         Kind::Crash => Some((Kind::Crash, Count::exactly(crashes(problem, findings)))),
+        Kind::Exit => Some((Kind::Exit, Count::exactly(exits(problem, findings)))),
         Kind::Hang | Kind::NotMet | Kind::ClientBug | Kind::FailedRequests | Kind::Lag => {
             Some((problem.kind, once))
         }
         Kind::EndedEarly
         | Kind::Unknown
         | Kind::Shortfall
+        | Kind::Latency
         | Kind::Outage
         | Kind::Deleted
         | Kind::LoggedErrors
@@ -242,6 +245,15 @@ fn crashes(problem: &Problem, findings: &Findings) -> u64 {
         .filter(|app| problem.concerns(&app.name));
     let exits = apps.flat_map(|app| &app.exits);
     exits.filter(|exit| exit.what.is_crash).count().max(1) as u64
+}
+
+fn exits(problem: &Problem, findings: &Findings) -> u64 {
+    let apps = findings
+        .apps
+        .iter()
+        .filter(|app| problem.concerns(&app.name));
+    let exits = apps.flat_map(|app| &app.exits);
+    exits.filter(|exit| !exit.what.exit.is_planned).count() as u64
 }
 
 fn client_outage(incidents: &[Incident]) -> Option<Entry> {

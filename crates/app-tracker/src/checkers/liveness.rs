@@ -134,7 +134,7 @@ impl Tracker {
         // These add nothing to a stall of reads or writes.
         for pending in hung {
             match pending.work {
-                _ if self.stalled_from.is_some() => {}
+                _ if self.has_stalled => {}
                 Work::AfterRule => self.report_stall(
                     now,
                     Stall::new(pending.symptom, None, now.micros_from(pending.since)),

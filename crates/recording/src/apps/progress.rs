@@ -53,7 +53,7 @@ pub struct LastFailure {
     pub silent_us: Option<i64>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "failure", rename_all = "snake_case")]
 pub enum Failure {
     Response { api: String, error: String },
@@ -105,4 +105,20 @@ pub struct Response {
     pub api: String,
     pub error: Option<String>,
     pub ago_us: i64,
+}
+
+/// What a process last did on the wire.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastActivity {
+    pub instance: u32,
+    /// The latest of each API and error, also of the errors that are steps of the protocol.
+    pub responses: Vec<Response>,
+    /// The latest of each kind and broker.
+    pub failures: Vec<LastFailure>,
+    /// The APIs of its requests that have had no response yet.
+    pub waiting: Vec<String>,
+    /// Its last request, connection or lookup.
+    pub attempted_ago_us: Option<i64>,
+    /// When it left its group, unless it has fetched since.
+    pub left_ago_us: Option<i64>,
 }

@@ -103,7 +103,7 @@ pub fn message(line: &str) -> String {
 }
 
 /// The first words of a message, without those that contain a digit.
-pub(super) fn kind(message: &str) -> String {
+pub fn kind(message: &str) -> String {
     let stable = words(message).filter(|word| word.chars().all(|letter| !letter.is_ascii_digit()));
     Vec::from_iter(stable.take(KIND_WORDS))
         .join(" ")

@@ -21,6 +21,7 @@ fn words(kind: Kind) -> Words {
         Kind::Failed => ("Failed records", "had {} failed record(s)", "had none"),
         Kind::Crash => ("Crashes", "had {} crash(es)", "had none"),
         Kind::Hang => ("Hangs", "hung", "did not hang"),
+        Kind::Exit => ("Exits", "exited {} time(s)", "did not exit"),
         Kind::Reordered => (
             "Reordered records",
             "had {} reordered record(s)",
@@ -50,7 +51,7 @@ fn words(kind: Kind) -> Words {
             "was not",
         ),
         // A comparison has no rows for these.
-        Kind::EndedEarly | Kind::Unknown | Kind::Deleted | Kind::Warnings => {
+        Kind::EndedEarly | Kind::Unknown | Kind::Latency | Kind::Deleted | Kind::Warnings => {
             ("Other problems", "had {} other problem(s)", "had none")
         }
         Kind::LoggedErrors => ("Logged errors", "logged {} error(s)", "logged none"),
