@@ -365,7 +365,7 @@ mod tests {
         let analysis = Analysis::of_sample(&stream);
         let incidents = analysis.findings().incidents.iter();
         assert_eq!(
-            Vec::from_iter(incidents.map(|incident| moment_ms(incident.longest_outage_ms))),
+            Vec::from_iter(incidents.map(|incident| moment_ms(incident.overall.longest_outage_ms))),
             ["12.1 s", "8.5 s"]
         );
     }

@@ -120,7 +120,7 @@ impl SearchRun {
             longest_outage_ms: findings
                 .incidents
                 .iter()
-                .map(|incident| incident.longest_outage_ms)
+                .map(|incident| incident.overall.longest_outage_ms)
                 .max()
                 .unwrap_or(0),
             expectations: findings.expectations.clone(),

@@ -492,6 +492,7 @@ fn command(result: CommandResult) -> Command {
 mod tests {
     use super::*;
     use crate::apps::model::{AppHang, AppWork};
+    use crate::incident::outage::ClientOutage;
     use chaos_recording::apps::StallKind;
 
     /// A restart with an outage from 10 to 29 s, a kill with one from 30 to 57 s, and a fault from
@@ -502,12 +503,15 @@ mod tests {
             (2, 30_000, Some(31_000), 27_000),
             (3, 70_000, None, 5_000),
         ]
-        .map(|(incident, start_ms, end_ms, longest_outage_ms)| Incident {
-            incident,
-            steps: vec![incident],
+        .map(|(number, start_ms, end_ms, longest_outage_ms)| Incident {
+            number,
+            steps: vec![number],
             start_ms,
             end_ms,
-            longest_outage_ms,
+            overall: ClientOutage {
+                longest_outage_ms,
+                ..ClientOutage::default()
+            },
             ..Incident::default()
         })
     }

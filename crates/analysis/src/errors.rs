@@ -16,7 +16,7 @@ use chaos_common::digits::{counted, joined, seconds};
 use chaos_common::masking::Masked;
 use chaos_common::ordering::{CollectTree, Order};
 use chaos_kafka::wire::error::ErrorCode;
-use chaos_recording::apps::ApiError;
+use chaos_recording::apps::{ApiError, AppSecond};
 use chaos_recording::error_sums::{ErrorKey, ErrorSum};
 use chaos_recording::evidence::one_line;
 
@@ -219,11 +219,20 @@ impl Analysis {
 /// The failed requests of an application: its writes if it reported failures that no record's error
 /// explains, its commits while they kept failing, and all of them during a stall that never ended.
 fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
-    let stalled_second = app
-        .stalls()
-        .iter()
-        .map(|stall| stall.start_ms.div_euclid(1_000))
-        .min();
+    // The last failure of an instance that stopped is known with its time.
+    let stalls = Vec::from_iter(app.stalls().iter().filter(|stall| {
+        let stop = app.stop_in(stall);
+        !app.lost_members_explain(stall) && stop.is_none_or(|stop| stop.failure.is_none())
+    }));
+    let is_in_stall = |second: &AppSecond| {
+        stalls.iter().any(|stall| {
+            let is_own = stall.symptom.is_of_reads()
+                || stall.instance.is_none_or(|only| only == second.instance);
+            let [from, until] =
+                [stall.start_ms, stall.start_ms + stall.duration_ms].map(|ms| ms.div_euclid(1_000));
+            is_own && (from..until).contains(&second.second)
+        })
+    };
     let commits = app
         .work
         .as_ref()
@@ -231,22 +240,21 @@ fn on_wire(app: &App, has_record_errors: bool) -> Vec<ClientError> {
     let commits_ms = commits
         .map(|failures| failures.start_ms..failures.start_ms + failures.duration_ms)
         .unwrap_or_default();
-    let is_of_failure = |error: &ApiError, second: i64| {
+    let is_of_failure = |error: &ApiError, second: &AppSecond| {
         let is_write = error.is_from(ApiKey::Produce);
         if is_write && has_record_errors {
             return false;
         }
         let is_commit =
             error.is_from(ApiKey::OffsetCommit) || error.is_from(ApiKey::TxnOffsetCommit);
-        let is_in_stall = stalled_second.is_some_and(|from| second >= from);
         (is_write && app.failed > Some(0))
-            || (is_commit && commits_ms.contains(&(second * 1_000)))
-            || (is_in_stall && !error.is_routine())
+            || (is_commit && commits_ms.contains(&(second.second * 1_000)))
+            || (is_in_stall(second) && !error.is_routine())
     };
     let mut sums: BTreeMap<&ApiError, (u64, i64)> = BTreeMap::new();
     for second in &app.seconds {
         let errors = second.counts.errors.iter();
-        for (key, count) in errors.filter(|(key, _)| is_of_failure(key, second.second)) {
+        for (key, count) in errors.filter(|(key, _)| is_of_failure(key, second)) {
             let (sum, first) = sums.entry(key).or_insert((0, second.second));
             *sum += count;
             *first = second.second.min(*first);

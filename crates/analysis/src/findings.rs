@@ -21,8 +21,9 @@ use crate::effects::{Command, Flow};
 use crate::errors::Errors;
 use crate::explanation::model::Change;
 use crate::groups::model::ConsumerGroup;
+use crate::incident::Repetition;
 use crate::incident::damage::model::Damage;
-use crate::incident::model::Incident;
+use crate::incident::model::{Incident, IncidentRow};
 use crate::labels::Labelled;
 use crate::lateness::Lateness;
 use crate::layers::results::{LayerFinding, ProbeFinding};
@@ -35,9 +36,7 @@ use crate::spread::Spread;
 use crate::storm::findings::StormFinding;
 use crate::verdict::class::ReasonCode;
 use crate::workers::Worker;
-use chaos_causes::Cause;
 use chaos_common::ids::TopicName;
-use chaos_common::ordering::Order;
 use chaos_model::MetricId;
 use chaos_recording::event::Totals;
 use chaos_recording::groups::TransactionCounts;
@@ -188,6 +187,8 @@ pub struct Findings {
     #[serde(skip)]
     pub has_feeder: bool,
     #[serde(skip)]
+    pub repetition: Option<Repetition>,
+    #[serde(skip)]
     pub roles: Roles,
     /// The writers whose losses the plan chose not to check.
     #[serde(skip)]
@@ -221,12 +222,9 @@ impl Findings {
             .find(|account| account.client == client)
     }
 
-    /// With [`Incident::rows`] in place of each incident.
-    pub fn in_rows(&self) -> Self {
-        Self {
-            incidents: self.incidents.iter().flat_map(Incident::rows).collect(),
-            ..self.clone()
-        }
+    /// The [rows](Incident::rows) of all incidents.
+    pub fn incident_rows(&self) -> Vec<IncidentRow<'_>> {
+        self.incidents.iter().flat_map(Incident::rows).collect()
     }
 
     /// The errors behind the run's failures, the earliest first. `None` without failures.
@@ -238,23 +236,6 @@ impl Findings {
     pub(crate) fn with_errors(&self, mut reason: String) -> String {
         reason.extend(self.errors().map(|errors| format!("; {errors}")));
         reason
-    }
-
-    /// The incidents that affected clients, the worst first.
-    pub fn by_severity(&self) -> Vec<&Incident> {
-        let mut incidents: Vec<&Incident> = self
-            .incidents
-            .iter()
-            .filter(|incident| incident.cause != Cause::None)
-            .collect();
-        incidents.order_by_key(|incident| {
-            (
-                !incident.has_skips(),
-                !incident.is_open(),
-                -incident.longest_outage_ms,
-            )
-        });
-        incidents
     }
 }
 

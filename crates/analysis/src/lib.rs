@@ -339,6 +339,7 @@ impl Analysis {
             has_feeder: self.has_feeder(),
             file_settings: self.settings.file_settings().to_vec(),
             unacknowledged: self.settings.unacknowledged().map(str::to_owned).collect(),
+            repetition: incident::Repetition::of_run(&self.settings),
             roles: self.roles(),
             is_unoptimised: self.run().is_some_and(RunStarted::is_unoptimised),
             deleted_topics: self.deleted_topics(),

@@ -70,13 +70,28 @@ impl Roles {
     }
 }
 
-/// A step as part of a sentence: `the kill of broker 3`, or ``the step `limit broker 3` `` for an
-/// action that is no noun.
+/// A step as part of a sentence: `the kill of broker 3`, `the network fault (2 -> 1 delay 30ms)`.
 pub(super) fn step_phrase(action: &str, subject: &str) -> String {
-    match action {
-        "kill" | "stop" | "start" | "pause" => format!("the {action} of {subject}"),
-        _ => format!("the step `{}`", format!("{action} {subject}").trim_end()),
-    }
+    let noun = match action {
+        "protocol" => return format!("the injected fault ({subject})"),
+        "link" => return format!("the network fault ({subject})"),
+        "acl" => return format!("the ACL change ({subject})"),
+        "quota" => return format!("the client quota ({subject})"),
+        "kill" | "stop" | "start" | "pause" | "restart" | "upgrade" => &format!("{action} of"),
+        "add-partitions" => "expansion of the topic",
+        "config" => "configuration change of",
+        "create-topic" => "creation of the topic",
+        "delete-records" => "deletion of records from",
+        "delete-topic" => "deletion of the topic",
+        "elect-leaders" => "leader election in",
+        "limit" => "resource limit on",
+        "reassign" => "reassignment of",
+        "recreate-topic" => "re-creation of the topic",
+        "scale" => "scaling of",
+        "unpause" => "end of the pause of",
+        _ => return format!("the step `{}`", format!("{action} {subject}").trim_end()),
+    };
+    format!("the {noun} {subject}")
 }
 
 impl Analysis {

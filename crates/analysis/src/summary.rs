@@ -4,7 +4,8 @@ use crate::account::Written;
 use crate::count::Count;
 use crate::findings::{Findings, GrowthFinding};
 use crate::growth::non_periodic;
-use crate::incident::model::{Incident, Overlap};
+use crate::incident::model::{Incident, IncidentRow, by_severity};
+use crate::incident::outage::Overlap;
 use crate::{audit, storm};
 pub(super) use chaos_common::digits::capitalize;
 use chaos_common::digits::{grouped, joined, seconds};
@@ -37,18 +38,19 @@ pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
             .take(INCIDENTS_MAX)
             .map(|damage| damage.explanation.clone()),
     );
-    let incidents = findings.by_severity();
-    sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
+    let rows = Vec::from_iter(findings.incidents.iter().map(Incident::overall_row));
+    let incidents = by_severity(rows.clone());
+    sentences.extend(incidents.iter().take(INCIDENTS_MAX).map(incident));
     if incidents.is_empty() && !findings.incidents.is_empty() && findings.unacknowledged.is_empty()
     {
         sentences
             .push("No step stalled any partition for longer than the outage threshold.".to_owned());
     }
-    sentences.extend(overlaps(findings).into_iter().take(INCIDENTS_MAX));
+    sentences.extend(overlaps(&rows).into_iter().take(INCIDENTS_MAX));
     let never = incidents
         .iter()
-        .filter(|incident| !incident.is_of_group())
-        .map(|incident| incident.never_recovered)
+        .filter(|row| !row.outage.is_of_group())
+        .map(|row| row.outage.never_recovered)
         .sum();
     if never > 0 {
         sentences.push(format!("{} never recovered.", pairs(never)));
@@ -107,35 +109,25 @@ pub fn saturation(busy_percent: Option<u64>) -> Option<String> {
     ))
 }
 
-fn incident(incident: &Incident) -> String {
-    let Incident {
-        incident: number,
-        name,
-        stalled_pairs,
-        explanation,
-        ..
-    } = incident;
-    let all = if incident.is_of_group() {
-        format!("{} partitions", incident.total_pairs)
+fn incident(row: &IncidentRow<'_>) -> String {
+    let outage = row.outage;
+    let all = if outage.is_of_group() {
+        format!("{} partitions", outage.total_pairs)
     } else {
-        pairs(incident.total_pairs)
+        pairs(outage.total_pairs)
     };
-    let longest = seconds(incident.longest_outage_ms * 1_000);
-    let stalled = if *stalled_pairs == 0 {
-        String::new()
-    } else {
-        format!(", stalled {stalled_pairs} of {all} for up to {longest} s")
+    let longest = seconds(outage.longest_outage_ms * 1_000);
+    let stalled = match outage.stalled_pairs {
+        0 => String::new(),
+        stalled => format!(", stalled {stalled} of {all} for up to {longest} s"),
     };
-    format!("Incident {number}, {name}{stalled}. {explanation}")
+    let (number, name) = (row.incident.number, &row.name);
+    format!("Incident {number}, {name}{stalled}. {}", outage.explanation)
 }
 
 /// The outages that span several incidents, the longest first.
-pub fn overlaps(findings: &Findings) -> Vec<String> {
-    let mut overlaps: Vec<&Overlap> = findings
-        .incidents
-        .iter()
-        .filter_map(|incident| incident.overlap.as_ref())
-        .collect();
+pub fn overlaps(rows: &[IncidentRow<'_>]) -> Vec<String> {
+    let mut overlaps = Vec::from_iter(rows.iter().filter_map(|row| row.outage.overlap.as_ref()));
     overlaps.order_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
     let sentence = |overlap: &Overlap| {

@@ -255,7 +255,8 @@ impl CheckSubject<'_> {
         match (self, &problem.key) {
             (Self::Records(name), Key::Records(_, client) | Key::Bug(client, _)) => name == client,
             (Self::Flow(flow), Key::Flow(name, _)) => flow.name == *name,
-            (Self::App(app), Key::Crash(name)) => app.name == *name,
+            (Self::App(app), Key::Crash(name) | Key::Exit(name, _)) => app.name == *name,
+            (Self::Producers(group, _), Key::LostMember(name, _)) => group.name == *name,
             _ => false,
         }
     }

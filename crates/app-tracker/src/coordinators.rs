@@ -217,6 +217,7 @@ impl Tracker {
         let by = Committer {
             member: protocol.map(|_| index),
             is_routine: self.instance(index).commits_routinely(at),
+            is_polled: false,
         };
         self.reads.commit_sent(at, commit, by.is_routine);
         self.forget_former_groups(at, &commit.group);

@@ -9,7 +9,8 @@ use kafka_protocol::messages::ApiKey;
 use super::Role;
 use super::connection::Connection;
 use super::in_flight::Request;
-use super::timing::RESOLUTION;
+use super::instance::Instance;
+use super::timing::{ERRORS_BEFORE_STALL, RESOLUTION};
 use super::tracker::Tracker;
 use chaos_common::clock::Moment;
 use chaos_common::ids::BrokerId;
@@ -18,10 +19,10 @@ use chaos_common::ordering::Order;
 use chaos_kafka::proxy::{Body, Call};
 use chaos_kafka::wire::error::ErrorCode;
 use chaos_kafka::wire::names::api_name;
-use chaos_recording::apps::{AppEvent, ConnectionProblem, LastActivity, ProcessState, Response, Stall};
+use chaos_recording::apps::{
+    AppEvent, ConnectionProblem, LastActivity, ProcessState, Response, Stall,
+};
 
-/// Errors from this long before a stall are shown with it.
-const ERRORS_BEFORE_STALL: Duration = Duration::from_secs(5);
 /// Bounds the events of a client that retries without a backoff.
 const PROBLEM_INTERVAL: Duration = RESOLUTION;
 /// A client that reconnects or authenticates within this time has no problem.
@@ -123,12 +124,17 @@ impl Tracker {
 
     /// The process of an instance is about to end, or the load is.
     pub(super) fn report_last_activity(&mut self, now: Moment, index: u32) {
-        let Some(instance) = self.instances.get(&index) else {
-            return;
-        };
-        if self.outbox.role != Role::App || !instance.is_up() {
-            return;
+        let instance = self.instances.get(&index);
+        if let Some(instance) = instance.filter(|instance| instance.is_up())
+            && self.outbox.role == Role::App
+        {
+            let activity = Box::new(self.last_activity(now, instance));
+            self.outbox.event(now, AppEvent::LastActivity(activity));
         }
+    }
+
+    pub(super) fn last_activity(&self, now: Moment, instance: &Instance) -> LastActivity {
+        let index = instance.index;
         let own = instance.responses.iter();
         let own = own.filter(|(_, at)| **at >= instance.started_at);
         let mut waiting = BTreeSet::new();
@@ -137,16 +143,14 @@ impl Tracker {
         }
         let attempts = &self.signals.attempts;
         let ago_us = |at: Moment| (at >= instance.started_at).then(|| now.micros_from(at));
-        let activity = LastActivity {
+        LastActivity {
             instance: index,
             responses: own.map(|(key, at)| response(*key, *at, now)).collect(),
             failures: attempts.failures(Some(index), instance.started_at, now),
             waiting: Vec::from_iter(waiting),
-            attempted_ago_us: attempts.last_attempt(Some(index)).and_then(ago_us),
+            attempted_ago_us: ago_us(attempts.last_possible_attempt(index).min(now)),
             left_ago_us: instance.left_at.and_then(ago_us),
-        };
-        self.outbox
-            .event(now, AppEvent::LastActivity(Box::new(activity)));
+        }
     }
 
     pub(super) fn report_unanswered(

@@ -40,7 +40,13 @@ impl Attempts {
         self.failures.insert((instance, node, failure), at);
     }
 
-    pub(super) fn last_attempt(&self, instance: Option<u32>) -> Option<Moment> {
+    /// The proxy does not see an attempt at an address on which it does not listen.
+    pub(super) fn last_possible_attempt(&self, instance: u32) -> Moment {
+        let seen = self.last_attempt(Some(instance));
+        seen.unwrap_or_default().max(self.unseen_until)
+    }
+
+    fn last_attempt(&self, instance: Option<u32>) -> Option<Moment> {
         let attempts = self
             .last
             .iter()

@@ -76,6 +76,8 @@ pub(super) struct Committer {
     pub(super) member: Option<u32>,
     /// See [`Instance::commits_routinely`].
     pub(super) is_routine: bool,
+    /// A poll of the coordinator has found the offsets.
+    pub(super) is_polled: bool,
 }
 
 impl Reads {
@@ -461,6 +463,7 @@ impl Reads {
                 backlog,
                 rewinds,
                 at_commit,
+                commit_sent,
                 ..
             }) = self.all.get_mut(name)
             else {
@@ -473,7 +476,11 @@ impl Reads {
             rewinds.committed(at, backlog.commit(group, *offset), *offset, by.member);
             if backlog.is_decided_by_commits() && backlog.progress() > before {
                 records += backlog.progress().abs_diff(before);
-                advanced.push(name);
+                // A commit whose response was lost can be found long after it was sent. It does
+                // not show that the application works now.
+                if !(by.is_polled && *commit_sent == Some(*offset)) {
+                    advanced.push(name);
+                }
                 *at_commit = backlog
                     .delivered
                     .map(|received| self.profile.outputs.at_commit(received));
@@ -604,7 +611,11 @@ impl Reads {
                 .is_some_and(|before| before < *offset)
         });
         let advanced = advanced.map(|(name, _)| name.clone()).collect();
-        self.committed(poll.end, &commit, Committer::default(), outbox);
+        let by = Committer {
+            is_polled: true,
+            ..Committer::default()
+        };
+        self.committed(poll.end, &commit, by, outbox);
         advanced
     }
 

@@ -12,6 +12,9 @@ pub(crate) const RESPONSE_TIME: Duration = Duration::from_millis(500);
 /// differences prove nothing.
 pub(crate) const RESOLUTION: Duration = Duration::from_secs(1);
 
+/// An error can have led to a stall that begins this much later.
+pub const ERRORS_BEFORE_STALL: Duration = Duration::from_secs(5);
+
 // Defaults of Kafka and its clients, for the timers that the wire does not show.
 
 /// `auto.commit.interval.ms`.

@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::api_error::ApiError;
 pub use self::counts::{AppAudit, AppSecond, WireCounts};
-pub use self::progress::{Failure, LastActivity, LastFailure, Progress, Response, Stall, StallKind};
+pub use self::progress::{
+    Failure, LastActivity, LastFailure, Progress, Response, Stall, StallKind,
+};
 use super::event::Event;
 use chaos_common::ids::{
     AccessEvent, BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition,

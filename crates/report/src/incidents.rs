@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use chaos_analysis::findings::Findings;
-use chaos_analysis::incident::model::Incident;
+use chaos_analysis::incident::model::IncidentRow;
 use chaos_common::digits::joined;
 use chaos_recording::error::Result;
 use chaos_recording::files::{cell, replace_table};
@@ -17,11 +17,8 @@ const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,grou
 pub(super) fn write(folder: &Path, findings: &Findings) -> Result<()> {
     if !findings.consumer_groups.is_empty() {
         super::group_files::write(folder, &findings.consumer_groups)?;
-        let rows = findings
-            .incidents
-            .iter()
-            .flat_map(Incident::rows)
-            .filter(Incident::is_of_group);
+        let rows = findings.incident_rows().into_iter();
+        let rows = rows.filter(|row| row.outage.is_of_group());
         replace_table(
             &folder.join("group-incidents.csv"),
             COLUMNS,
@@ -37,37 +34,41 @@ pub(super) fn write(folder: &Path, findings: &Findings) -> Result<()> {
     replace_table(
         &folder.join(INCIDENTS),
         COLUMNS,
-        findings.incidents.iter().map(cells),
+        findings
+            .incidents
+            .iter()
+            .map(|incident| cells(&incident.overall_row())),
     )
 }
 
-fn cells(incident: &Incident) -> [String; 19] {
-    let overlap = incident.overlap.as_ref();
+fn cells(row: &IncidentRow<'_>) -> [String; 19] {
+    let (incident, outage) = (row.incident, row.outage);
+    let overlap = outage.overlap.as_ref();
     [
-        incident.incident.to_string(),
-        incident.name.clone(),
+        incident.number.to_string(),
+        row.name.clone(),
         joined(&incident.steps, " "),
         incident.start_ms.to_string(),
         cell(incident.end_ms),
-        incident.cause.code(),
-        cell(incident.layer.as_ref()),
-        cell(incident.node),
-        cell(incident.group.as_ref()),
-        cell(incident.partition.as_ref()),
-        incident.stalled_pairs.to_string(),
-        incident.total_pairs.to_string(),
-        incident.never_recovered.to_string(),
-        incident.longest_outage_ms.to_string(),
-        incident.is_partial.to_string(),
+        outage.cause.code(),
+        cell(outage.layer.as_ref()),
+        cell(outage.node),
+        cell(outage.group.as_ref()),
+        cell(outage.partition.as_ref()),
+        outage.stalled_pairs.to_string(),
+        outage.total_pairs.to_string(),
+        outage.never_recovered.to_string(),
+        outage.longest_outage_ms.to_string(),
+        outage.is_partial.to_string(),
         cell(overlap.map(|overlap| joined(&overlap.incidents, " "))),
         cell(overlap.map(|overlap| overlap.outage_ms)),
         joined(
-            incident
+            outage
                 .by_cause()
                 .iter()
                 .map(|(cause, ms)| format!("{}={ms}", cause.code())),
             " ",
         ),
-        joined(incident.advice.iter().map(|advice| &advice.setting), "; "),
+        joined(outage.advice.iter().map(|advice| &advice.setting), "; "),
     ]
 }

@@ -1,6 +1,7 @@
 //! A problem as a block of text or Markdown.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use console::measure_text_width;
@@ -8,8 +9,9 @@ use console::measure_text_width;
 use crate::markdown::escape;
 use crate::text::format::wrapped;
 use chaos_analysis::compare::pace::describe_time;
-use chaos_analysis::explanation::model::Advice;
+use chaos_analysis::explanation::model::{Advice, Mechanism};
 use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::incident::Repetition;
 use chaos_analysis::problems::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use chaos_common::digits::{capitalize, joined, listed, moment_ms};
 use chaos_common::ordering::Order;
@@ -75,6 +77,22 @@ pub(crate) fn worst(findings: &Findings) -> Option<(String, bool)> {
         format!("{} of {} applications {what}", affected.len(), apps.len()),
         false,
     ))
+}
+
+/// The problems, of which the first with a fix for an application's own code or settings gets the
+/// commands that verify it. `folder` has the results.
+pub(crate) fn with_verification(
+    mut problems: Vec<Problem>,
+    repetition: Option<&Repetition>,
+    folder: &Path,
+) -> Vec<Problem> {
+    let mut fixes = problems
+        .iter_mut()
+        .filter_map(|problem| problem.fixes.first_mut());
+    if let Some(fix) = fixes.find(|fix| fix.mechanism.is_some() && fix.command.is_none()) {
+        fix.command = repetition.map(|repetition| repetition.commands(folder));
+    }
+    problems
 }
 
 /// What joins a verdict and the worst problem.
@@ -238,7 +256,9 @@ pub(crate) fn instruction(advice: &Advice) -> String {
             .as_ref()
             .map_or_else(String::new, |value| format!(" It is {value} now."));
         // "Commit after processing" needs no label that says "commit".
-        if change.to_lowercase().starts_with(setting.as_str()) {
+        if advice.mechanism == Some(Mechanism::ErrorHandling)
+            || change.to_lowercase().starts_with(setting.as_str())
+        {
             return format!("{change}{present}");
         }
         return format!("{setting}: {change}{present}");
@@ -324,12 +344,12 @@ pub(crate) fn command_lines(label: &str, advice: &Advice, width: usize) -> Vec<S
     let Some(command) = timed_command(advice) else {
         return Vec::new();
     };
-    let line = format!("{label:width$}{command}");
+    let line = format!("{label:width$}{command}").replace('\n', &format!("\n{:width$}", ""));
     let Some((start, changes)) = line
         .split_once(" --vary ")
         .filter(|_| measure_text_width(&line) > WIDTH)
     else {
-        return vec![line];
+        return line.lines().map(str::to_owned).collect();
     };
     // An application's arguments stay as they are.
     let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));

@@ -16,7 +16,8 @@ use crate::text::table::Table;
 use crate::text::{self, Place, apps, by_setting, consumer_groups};
 use chaos_analysis::explanation::model::stated_ms;
 use chaos_analysis::findings::{Findings, Verdict};
-use chaos_analysis::incident::model::Incident;
+use chaos_analysis::incident::model::{IncidentRow, by_severity};
+use chaos_analysis::incident::outage::{ClientKind, ClientOutage};
 use chaos_analysis::load_test::model::Limit;
 use chaos_analysis::problems::{Kind, OBSERVATIONS_MAX, Problem};
 use chaos_analysis::storm;
@@ -73,15 +74,15 @@ pub struct Summary<'a> {
 
 impl Summary<'_> {
     pub fn render(self, colour: bool) -> String {
-        let problems = &self.findings.problems;
-        let this = Summary {
-            findings: &self.findings.in_rows(),
-            ..self
-        };
+        let problems = &problem::with_verification(
+            self.findings.problems.clone(),
+            self.findings.repetition.as_ref(),
+            self.location.folder,
+        );
         let paragraphs = if self.view == View::Markdown {
-            this.markdown(problems)
+            self.markdown(problems)
         } else {
-            this.text(problems, Style { colour })
+            self.text(problems, Style { colour })
         };
         let paragraphs: Vec<String> = paragraphs
             .iter()
@@ -251,9 +252,8 @@ impl Summary<'_> {
         );
         if self.view == View::Details {
             below.extend(
-                self.findings
-                    .by_severity()
-                    .into_iter()
+                by_severity(self.findings.incident_rows())
+                    .iter()
                     .map(explanation_lines),
             );
             below.push(text::details(self.run, self.findings, style));
@@ -459,28 +459,33 @@ impl Summary<'_> {
 
     /// The worst incidents in order of time, and the remarks below them. Applications have their
     /// own table.
-    fn listed(&self, problems: &[Problem]) -> (Vec<&Incident>, Vec<String>) {
-        let is_subject =
-            |row: &Incident| !row.is_of_app && !row.is_feeder && row.longest_outage_ms > 0;
+    fn listed(&self, problems: &[Problem]) -> (Vec<IncidentRow<'_>>, Vec<String>) {
+        let rows = self.findings.incident_rows();
+        let is_subject = |row: &IncidentRow<'_>| {
+            !matches!(
+                row.outage.kind,
+                ClientKind::Application | ClientKind::Feeder
+            ) && row.outage.longest_outage_ms > 0
+        };
         let has_apps = !self.applications(problems).rows().is_empty();
-        let is_stated = match &self.findings.incidents[..] {
-            [only] if only.is_of_group() => !problems.is_empty(),
+        let is_stated = match &rows[..] {
+            [only] if only.outage.is_of_group() => !problems.is_empty(),
             all => has_apps && !all.iter().any(is_subject),
         };
         if self.view != View::Details && is_stated {
             return (Vec::new(), Vec::new());
         }
-        let mut listed = self.findings.by_severity();
+        let mut listed = by_severity(rows.clone());
         // With acks=0, it is unknown whether the other steps stalled nothing.
         if self.findings.unacknowledged.is_empty() {
-            let incidents = self.findings.incidents.iter();
-            listed.extend(incidents.filter(|incident| incident.cause == Cause::None));
+            let harmless = rows.iter().filter(|row| row.outage.cause == Cause::None);
+            listed.extend(harmless.cloned());
         }
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
-        listed.order_by_key(|incident| (incident.incident, incident.is_of_group()));
+        listed.order_by_key(|row| (row.incident.number, row.outage.is_of_group()));
         let stalling = rest
             .iter()
-            .filter(|incident| incident.stalled_pairs > 0 || incident.is_hang)
+            .filter(|row| row.outage.stalled_pairs > 0 || row.outage.is_hang)
             .count();
         let more = (!rest.is_empty()).then(|| {
             format!(
@@ -491,7 +496,7 @@ impl Summary<'_> {
         (
             listed,
             more.into_iter()
-                .chain(self.limited(overlaps(self.findings)))
+                .chain(self.limited(overlaps(&rows)))
                 .collect(),
         )
     }
@@ -565,13 +570,14 @@ fn blocks(
 }
 
 /// An incident's explanation, and all that changed.
-fn explanation_lines(incident: &Incident) -> Vec<String> {
-    let changes = incident
+fn explanation_lines(row: &IncidentRow<'_>) -> Vec<String> {
+    let changes = row
+        .outage
         .changes
         .iter()
         .map(|change| format!("{}: {}", capitalize(&change.time()), change.description));
-    let label = format!("Incident {}", incident.incident);
-    labelled(&label, &incident.explanation)
+    let label = format!("Incident {}", row.incident.number);
+    labelled(&label, &row.outage.explanation)
         .chain(changes.flat_map(|change| labelled("Changed", &change)))
         .collect()
 }
@@ -614,7 +620,7 @@ pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> 
     indented(label, text, LABEL_WIDTH)
 }
 
-fn table(incidents: &[&Incident]) -> Table {
+fn table(incidents: &[IncidentRow<'_>]) -> Table {
     let titles = INCIDENT_COLUMNS;
     let width = |at: usize| {
         incidents
@@ -644,32 +650,32 @@ fn table(incidents: &[&Incident]) -> Table {
     table
 }
 
-fn cells(incident: &Incident, available: usize) -> [String; 4] {
-    let longest = match incident.longest_outage_ms {
+fn cells(row: &IncidentRow<'_>, available: usize) -> [String; 4] {
+    let longest = match row.outage.longest_outage_ms {
         0 => "-".to_owned(),
         ms => format!(
             "{}{}",
-            if incident.is_open() { "> " } else { "" },
+            if row.outage.is_open() { "> " } else { "" },
             moment_ms(ms)
         ),
     };
     [
-        format!("{} {}", incident.incident, incident.name),
-        incident.stalled_text(),
+        format!("{} {}", row.incident.number, row.name),
+        row.outage.stalled_text(),
         longest,
-        causes(incident, available),
+        causes(row.outage, available),
     ]
 }
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only
 /// while there is room.
-fn causes(incident: &Incident, available: usize) -> String {
+fn causes(outage: &ClientOutage, available: usize) -> String {
     let tenths = |ms: i64| (ms + 50) / 100;
-    let total_ms = incident.longest_outage_ms;
-    let mut parts = incident.by_cause();
-    parts.retain(|(cause, ms)| *cause == incident.cause || (20 * ms >= total_ms && *ms >= 100));
-    if parts.is_empty() || stated_ms(&incident.breakdown, &[incident.cause]) == total_ms {
-        return incident.cause.label();
+    let total_ms = outage.longest_outage_ms;
+    let mut parts = outage.by_cause();
+    parts.retain(|(cause, ms)| *cause == outage.cause || (20 * ms >= total_ms && *ms >= 100));
+    if parts.is_empty() || stated_ms(&outage.breakdown, &[outage.cause]) == total_ms {
+        return outage.cause.label();
     }
     loop {
         let mut terms: Vec<(String, i64)> = parts
@@ -686,7 +692,7 @@ fn causes(incident: &Incident, available: usize) -> String {
             .map(|(label, tenths)| format!("{label} {}", moment_ms(100 * tenths)));
         let text = terms.collect::<Vec<_>>().join(" + ");
         let minor = (0..parts.len())
-            .filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < total_ms);
+            .filter(|at| parts[*at].0 != outage.cause && 5 * parts[*at].1 < total_ms);
         match minor
             .min_by_key(|at| parts[*at].1)
             .filter(|_| text.len() > available)

@@ -17,7 +17,7 @@ pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
     let worst = findings
         .problems
         .first()
-        .filter(|problem| !problem.reasons.is_empty() || problem.kind <= Kind::Lag);
+        .filter(|problem| !problem.reasons.is_empty() || problem.kind <= Kind::Latency);
     parts.extend(worst.map(|problem| problem.effect.clone()));
     let outages = findings
         .steps

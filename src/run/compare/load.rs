@@ -12,7 +12,6 @@ use super::{CompareError, metrics, seconds};
 use chaos_analysis::compare::harm::RunHarm;
 use chaos_analysis::compare::runs::{RunMetrics, VariantRuns};
 use chaos_analysis::findings::{CheckFinding, Verdict};
-use chaos_analysis::incident::model::Incident;
 use chaos_analysis::verdict;
 use chaos_common::ordering::{CollectTree, Order};
 use chaos_recording::event::RunStarted;
@@ -132,7 +131,9 @@ pub(super) fn run_metrics(
         ),
         file_settings: replay.findings().file_settings.clone(),
         harm: RunHarm::of(replay.findings()),
-        outages_ms: incidents.map(Incident::outage_ms).collect(),
+        outages_ms: incidents
+            .map(|incident| incident.overall.outage_ms())
+            .collect(),
         metrics,
         series: Vec::new(),
         latencies,

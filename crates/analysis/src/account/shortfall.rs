@@ -36,12 +36,11 @@ pub(super) fn app_shortfall(
         return None;
     }
     let incidents = findings.incidents.iter();
-    let mut incidents = incidents.filter(|incident| incident.by_client.contains_key(&app.name));
-    let outages_us = Vec::from_iter(
-        incidents
-            .clone()
-            .map(|incident| incident.by_client[&app.name].stall_us.clone()),
-    );
+    let mut incidents = incidents.filter(|incident| incident.outage_of(&app.name).is_some());
+    let outages = incidents
+        .clone()
+        .filter_map(|incident| incident.outage_of(&app.name));
+    let outages_us = Vec::from_iter(outages.map(|outage| outage.stall_us.clone()));
     let Some(first) = incidents.next().filter(|_| app.longest_outage_ms > 0) else {
         return Some(Shortfall::default());
     };

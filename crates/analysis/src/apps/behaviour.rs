@@ -1,7 +1,7 @@
 //! Finds the loops, waits and repeated errors in an application's requests that explain why it made
 //! no progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -9,17 +9,17 @@ use kafka_protocol::error::ResponseError;
 
 use super::failure;
 use super::model::{App, AppHang};
+use crate::explanation::model::Subject;
 use crate::groups::model::ConsumerGroup;
 use crate::layers::path::behaviour::{AppBehaviour, IDLE, Periods};
 use chaos_app_tracker::checkers::Misrouted;
 use chaos_app_tracker::loops::{RequestLoop, by_instance, during, loops};
-use chaos_app_tracker::timing::{FAILOVER_TIME, REQUEST_TIMEOUT};
+use chaos_app_tracker::timing::{ERRORS_BEFORE_STALL, FAILOVER_TIME, REQUEST_TIMEOUT};
 use chaos_causes::Cause;
 use chaos_causes::{Reason, Why, reason};
 use chaos_common::clock::SECOND_US;
 use chaos_common::digits::{grouped, seconds};
 use chaos_common::ids::BrokerId;
-use chaos_common::masking::Masked;
 use chaos_common::ordering::CollectTree;
 use chaos_kafka::wire::names::api_key;
 use chaos_recording::apps::{AppSecond, ConnectionProblem, Response, Stall};
@@ -58,8 +58,6 @@ pub(super) struct StallEvidence {
     /// When an instance was stopped, paused or exited, and when it ran again.
     pub(super) down: Vec<(u32, Range<i64>)>,
     pub(super) stalls: Vec<(i64, Stall)>,
-    /// By instance: its last lines, and the error that it logged.
-    pub(super) last_output: BTreeMap<u32, (Vec<Masked>, Option<Masked>)>,
 }
 
 impl StallEvidence {
@@ -428,20 +426,26 @@ pub(super) fn hangs(
                     seconds(other.start)
                 )
             });
-        let output = stall
-            .instance
-            .map_or(waits.last_output.values().next(), |instance| {
-                waits.last_output.get(&instance)
-            });
-        let (last_output, logged_error) = output.cloned().unwrap_or_default();
+        let mut lives = app.lives.iter().filter(|life| life.has_lasted());
+        let life = lives.find(|life| stall.instance.is_none_or(|only| only == life.instance));
+        let last_output = life.map(|life| life.output.clone()).unwrap_or_default();
+        let from_us = during.start - ERRORS_BEFORE_STALL.as_micros() as i64;
+        let logged_error = life
+            .and_then(|life| life.logged_error.clone())
+            .filter(|(_, logged_us)| logged_us.is_none_or(|logged_us| logged_us >= from_us))
+            .map(|(line, _)| line);
         let outage = outage_of(stall, during.start);
         let gave_up = stall
             .last_failure
             .as_ref()
             .and_then(|last| failure::gave_up(last, *at_us));
-        let requests = waiting
-            .chain(lost)
-            .chain(repeats(app, loops, stall, &during))
+        let mut requests = Vec::from_iter(waiting.map(|text| (Subject::Waiting, text)));
+        requests.extend(lost.map(|text| (Subject::Other, text)));
+        requests
+            .extend(repeats(app, loops, stall, &during).map(|text| (Subject::RequestLoop, text)));
+        let evidence = gave_up
+            .into_iter()
+            .chain(requests.iter().map(|(_, text)| text.clone()))
             .chain(responses(*at_us, &stall.responses));
         AppHang {
             symptom: stall.symptom,
@@ -451,7 +455,8 @@ pub(super) fn hangs(
             partitions: stall.partitions.iter().map(ToString::to_string).collect(),
             unread: stall.unread,
             not_fetched: stall.not_fetched,
-            evidence: gave_up.into_iter().chain(requests).collect(),
+            evidence: evidence.collect(),
+            requests,
             last_output,
             logged_error,
         }

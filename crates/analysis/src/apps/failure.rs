@@ -1,16 +1,12 @@
 //! An application's last failure and what followed it on the wire, and the instances that only ever
 //! failed.
 
-use std::time::Duration;
-
 use super::model::App;
+use chaos_app_tracker::checkers::silent_member::BACKOFF_MAX;
 use chaos_app_tracker::loops::by_instance;
 use chaos_common::digits::seconds;
 use chaos_recording::apps::{ApiError, AppSecond, Failure, LastFailure};
 use chaos_recording::evidence::Stage;
-
-/// A shorter silence can be the backoff before the next attempt.
-const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// `its last failure was a login to broker 1 at 9.1 s`, for an observation that ended at `now_us`.
 pub(super) fn describe(

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::model::App;
+use crate::explanation::model::Subject;
 use chaos_common::digits::{counted, grouped, seconds};
 use chaos_common::masking::Masked;
 use chaos_recording::apps::StallKind;
@@ -21,6 +22,9 @@ pub struct AppHang {
     pub(crate) not_fetched: Option<u64>,
     /// The requests that it waits for or repeats, and its last responses.
     pub(crate) evidence: Vec<String>,
+    /// Those of them that it waits for or repeats.
+    #[serde(skip)]
+    pub(crate) requests: Vec<(Subject, String)>,
     pub(crate) last_output: Vec<Masked>,
     /// The line of its output that began its last series of errors.
     pub(crate) logged_error: Option<Masked>,
@@ -30,7 +34,8 @@ impl AppHang {
     /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of
     /// orders/0 and orders/1 were waiting ``.
     pub fn describe(&self, application: &App) -> String {
-        let app = &application.name;
+        // The reads of a group belong to no single instance.
+        let app = application.instance_name(self.instance.filter(|_| !self.symptom.is_of_reads()));
         // A pause is no explanation if it followed a failure, or if the application's input is
         // waiting too.
         let may_be_pause = !application.hangs_after_failure
@@ -54,29 +59,9 @@ impl AppHang {
             StallKind::NotResumed => "did no more work after a rule had fired at",
         };
         let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));
-        let mut text = format!("`{app}` {what} {start} s, and had not resumed {duration} s later");
+        let mut text = format!("{app} {what} {start} s, and had not resumed {duration} s later");
         if self.symptom.is_of_reads() {
-            let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED_MAX);
-            let rest = if more > 0 {
-                format!(" and {more} more")
-            } else {
-                String::new()
-            };
-            let named = self.partitions[..self.partitions.len() - more].join(", ");
-            let uncommitted = self
-                .unread
-                .zip(self.not_fetched)
-                .map(|(both, unread)| both.saturating_sub(unread))
-                .filter(|count| *count > 0);
-            let unread = self.not_fetched.or(self.unread);
-            let unread = unread.map_or_else(
-                || "an unknown number of records".to_owned(),
-                |count| counted(count as usize, "record"),
-            );
-            let uncommitted = uncommitted
-                .map(|count| format!(" and {} read but uncommitted", grouped(count)))
-                .unwrap_or_default();
-            text += &format!("; {unread} unread{uncommitted} on {named}{rest}");
+            text += &format!("; {}", self.describe_backlog());
         } else if matches!(self.symptom, StallKind::Silent | StallKind::NotResumed) && may_be_pause
         {
             let later = application.seconds.iter().filter(|second| {
@@ -94,5 +79,30 @@ impl AppHang {
             };
         }
         text
+    }
+
+    /// `2,650 records unread on orders/0, orders/1`.
+    pub(crate) fn describe_backlog(&self) -> String {
+        let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED_MAX);
+        let rest = if more > 0 {
+            format!(" and {more} more")
+        } else {
+            String::new()
+        };
+        let named = self.partitions[..self.partitions.len() - more].join(", ");
+        let uncommitted = self
+            .unread
+            .zip(self.not_fetched)
+            .map(|(both, unread)| both.saturating_sub(unread))
+            .filter(|count| *count > 0);
+        let unread = self.not_fetched.or(self.unread);
+        let unread = unread.map_or_else(
+            || "an unknown number of records".to_owned(),
+            |count| counted(count as usize, "record"),
+        );
+        let uncommitted = uncommitted
+            .map(|count| format!(" and {} read but uncommitted", grouped(count)))
+            .unwrap_or_default();
+        format!("{unread} unread{uncommitted} on {named}{rest}")
     }
 }

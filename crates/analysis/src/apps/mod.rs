@@ -5,12 +5,16 @@
 
 mod behaviour;
 mod commits;
+mod exits;
 pub mod exposure;
 mod failure;
+mod fold;
 mod hang;
+pub(crate) mod lives;
 pub mod model;
 mod namespace;
 mod skips;
+pub(crate) mod stops;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unsupported;
@@ -21,564 +25,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use self::behaviour::{StallEvidence, Unanswered};
-use self::model::{
-    App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult,
-    Skip, Timed,
-};
-use self::unsupported::UnsupportedRequest;
+pub(crate) use self::fold::Apps;
+use self::model::{App, AppImpact};
 use super::Analysis;
-use super::count::Count;
 use super::evidence::proof::Proof;
 use super::findings::Findings;
 use super::incident::model::Incident;
 use super::layers::path::OutageExplainer;
 use super::layers::path::behaviour::AppBehaviour;
 use super::outage::OutageInterval;
-use chaos_app_tracker::bug::Bug;
-use chaos_app_tracker::checkers::{self, BugEvidence, Misrouted, StallSegment};
-use chaos_app_tracker::loops::loops;
+use chaos_app_tracker::checkers::{self, BugEvidence, StallSegment};
+use chaos_app_tracker::loops::{RequestLoop, loops};
 use chaos_app_tracker::overload::is_overloaded;
 use chaos_causes::Cause;
 use chaos_common::ids::TopicName;
 use chaos_common::ordering::CollectTree;
-use chaos_kafka::wire::error::ErrorCode;
-use chaos_recording::apps::{
-    AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, Stall, app_of_reader, owner_of,
-};
-use chaos_recording::event::{Event, Phase, TimedEvent};
+use chaos_recording::apps::{AppAudit, Stall, app_of_reader, owner_of};
 use chaos_recording::files::millis;
-use chaos_recording::steps::{InternalTopic, RunEvent};
+use chaos_recording::steps::InternalTopic;
 
 /// An application that was served within this time before an incident was exposed to it.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(10);
-
-/// Seconds, offsets and other entries of all applications together: about 400 MB.
-const KEPT_MAX: u64 = 1_000_000;
-
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Apps {
-    all: BTreeMap<String, App>,
-    waits: BTreeMap<String, StallEvidence>,
-    /// Bugs that a single event proves.
-    event_bugs: BTreeMap<String, Vec<Bug>>,
-    /// Each group's longest stall, as observed on the wire.
-    observed_us: BTreeMap<String, i64>,
-    /// The applications of the flows that have found duplicates in a topic.
-    repeating: BTreeSet<String>,
-    drain_us: Option<i64>,
-    entries: u64,
-}
-
-impl Apps {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, event, .. }: &TimedEvent) {
-        if matches!(
-            event,
-            Event::PhaseStarted {
-                phase: Phase::Drain | Phase::End
-            }
-        ) {
-            self.drain_us.get_or_insert(*time_us);
-        }
-        if let Some(RunEvent::Flow(flow)) = RunEvent::of(event)
-            && flow.outcome.counts.duplicated > Some(0)
-            && flow.to.is_some()
-        {
-            let names = model::apps_of_flow(flow, self.all.values());
-            for item in self
-                .all
-                .values_mut()
-                .filter(|app| names.contains(&app.name))
-            {
-                item.leave_duplicates_to_flow();
-            }
-            self.repeating.extend(names);
-        }
-        if let Event::RecordErrors {
-            group,
-            code: Some(code),
-            text,
-            count,
-            first_us,
-            ..
-        } = event
-            && let Some(app) = self.all.get_mut(group).filter(|app| app.is_process())
-        {
-            app.rejected_records.push(RejectedRecords {
-                error: ErrorCode(*code).name(),
-                records: *count,
-                message: text.clone(),
-                first_ms: millis(*first_us),
-            });
-        }
-        let Event::App(event) = event else { return };
-        let app = self.all.entry(event.app.clone()).or_insert_with(|| App {
-            name: event.app.clone(),
-            ..App::default()
-        });
-        let at_ms = millis(*time_us);
-        self.entries += u64::from(!matches!(
-            event.event,
-            AppEvent::Observed { .. } | AppEvent::History { .. }
-        ));
-        let waits = self.waits.entry(event.app.clone()).or_default();
-        self.event_bugs
-            .entry(event.app.clone())
-            .or_default()
-            .extend(checkers::bug_in_event(&event.app, *time_us, &event.event));
-        match (&event.event, self.drain_us) {
-            (AppEvent::Process { instance, state }, None) => {
-                app.running.insert(*instance);
-                _ = if *state == ProcessState::Running {
-                    app.active.insert(*instance)
-                } else {
-                    app.active.remove(instance)
-                };
-                waits.record_state(*time_us, *instance, *state == ProcessState::Running);
-            }
-            (
-                AppEvent::Process {
-                    state: ProcessState::Stopping,
-                    ..
-                },
-                Some(_),
-            ) => {
-                app.final_stop_ms.get_or_insert(at_ms);
-            }
-            (AppEvent::Exit(exit), None) => {
-                app.running.remove(&exit.instance);
-                app.active.remove(&exit.instance);
-                waits.record_state(*time_us, exit.instance, false);
-            }
-            _ => {}
-        }
-        if self.entries <= KEPT_MAX {
-            app.processes.fold(*time_us, &event.event, self.drain_us);
-        }
-        if let Some(work) = &mut app.work {
-            match &event.event {
-                AppEvent::Progress(progress) => {
-                    work.unread = progress.unread;
-                    work.not_fetched = progress.not_fetched;
-                    work.not_committed = progress.not_committed;
-                    work.committed_lag = progress.committed_lag;
-                }
-                AppEvent::Uncommitted { records, unknown } => {
-                    work.uncommitted = Some(*records);
-                    work.commit_unknown = Some(*unknown);
-                }
-                AppEvent::Grace { for_us } => work.grace_ms = millis(*for_us),
-                AppEvent::Group(group) => work.group = Some(group.clone()),
-                _ => {}
-            }
-        }
-        match event.event.clone() {
-            AppEvent::Started {
-                kind,
-                tracks_progress,
-                has_history,
-            } => {
-                let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App {
-                    kind,
-                    work,
-                    tracks_progress,
-                    has_history,
-                    ..std::mem::take(app)
-                };
-            }
-            AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => {
-                app.audit = audit;
-            }
-            // The log cannot show the loss of unacknowledged batches, so it cannot prove that
-            // nothing was lost.
-            AppEvent::Audit(audit) if app.writes_without_acks() => {
-                app.audit = AppAudit {
-                    lost: audit.lost.filter(|lost| *lost > 0),
-                    skipped: audit.skipped,
-                    reprocessed: audit.reprocessed,
-                    not_audited: Some(
-                        "it writes with acks=0, and prints no verifiable-client lines".to_owned(),
-                    ),
-                    ..AppAudit::default()
-                };
-            }
-            AppEvent::Audit(audit) if app.writes() => {
-                app.audit = audit;
-                if self.repeating.contains(&app.name) {
-                    app.leave_duplicates_to_flow();
-                }
-            }
-            // An application that writes nothing has no records to lose.
-            AppEvent::Audit(AppAudit {
-                skipped,
-                reprocessed,
-                not_audited,
-                ..
-            }) => {
-                app.audit = AppAudit {
-                    skipped,
-                    reprocessed,
-                    not_audited,
-                    ..AppAudit::default()
-                };
-                app.is_audited = true;
-            }
-            AppEvent::Acks { acks } => {
-                app.acks.insert(acks);
-            }
-            AppEvent::GaveUp { instance } => {
-                app.given_up.insert(instance);
-            }
-            AppEvent::ExitedAfter { instance, last } => {
-                app.exit_failures.push(Timed {
-                    at_ms,
-                    what: (instance, failure::describe(&last, *time_us)),
-                });
-            }
-            AppEvent::Stall(stall) => {
-                app.hangs_after_failure |= stall.last_failure.is_some();
-                waits.stalls.push((*time_us, *stall));
-            }
-            AppEvent::LastOutput {
-                instance,
-                lines,
-                error,
-                ..
-            } => {
-                waits.last_output.insert(instance, (lines, error));
-            }
-            AppEvent::Observed { observed } => {
-                if let Event::Gap {
-                    first_due_us: from_us @ 0..,
-                    first_ok_us,
-                    ..
-                } = *observed
-                {
-                    let longest_us = self.observed_us.entry(event.app.clone()).or_default();
-                    *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
-                }
-            }
-            AppEvent::Rule {
-                name,
-                description,
-                fired,
-            } => match app.rules.iter_mut().find(|rule| rule.name == name) {
-                Some(rule) => rule.fired = fired,
-                None => app.rules.push(RuleResult {
-                    name,
-                    description,
-                    fired,
-                    failure: None,
-                }),
-            },
-            AppEvent::RuleFailed { rule, why } => {
-                for app_rule in app
-                    .rules
-                    .iter_mut()
-                    .filter(|app_rule| app_rule.name == rule)
-                {
-                    app_rule.failure.get_or_insert_with(|| why.clone());
-                }
-            }
-            AppEvent::NotDecoded { api, version } => {
-                app.not_decoded.get_or_insert((api, version));
-            }
-            AppEvent::GroupReplaced { from, to } => {
-                app.replaced_group.get_or_insert((from, to));
-            }
-            AppEvent::GroupResumed { group } => {
-                _ = app.replaced_group.take_if(|(former, _)| *former == group);
-            }
-            AppEvent::RejectedForGood => app.was_rejected = true,
-            AppEvent::SecondGroup => app.has_joined_several_groups = true,
-            AppEvent::Undecided => app.is_undecided = true,
-            AppEvent::OffsetHeld { partition, offset } => {
-                app.held_offset.get_or_insert((partition, offset));
-            }
-            AppEvent::TransactionalId { id } => {
-                app.transactional_ids.insert(id);
-            }
-            AppEvent::TransactionLeftOpen {
-                instance,
-                id,
-                partitions,
-                for_us,
-            } => {
-                app.open_transactions.push(Timed {
-                    at_ms: millis(time_us - for_us),
-                    what: OpenTransaction {
-                        instance,
-                        id,
-                        partitions,
-                    },
-                });
-            }
-            AppEvent::BehindTransaction {
-                partition,
-                offsets,
-                for_us,
-            } => {
-                app.hidden.insert(
-                    partition,
-                    Timed {
-                        at_ms: millis(time_us - for_us),
-                        what: offsets,
-                    },
-                );
-            }
-            AppEvent::CrashLoop => {
-                if let Some(last) = app
-                    .exits
-                    .iter_mut()
-                    .rfind(|exit| exit.what.exit.is_restarted)
-                {
-                    last.what.is_crash = true;
-                }
-            }
-            AppEvent::HistoryCutOff { why } => app.history_cut_off = Some(why),
-            _ if self.entries > KEPT_MAX => {}
-            AppEvent::Skipped {
-                partition,
-                from,
-                to,
-                reason,
-                is_to_end,
-                is_reset,
-            } => {
-                app.skips.push(Timed {
-                    at_ms,
-                    what: Skip {
-                        partition,
-                        offsets: to.abs_diff(from),
-                        records: Count::UNKNOWN,
-                        is_planned: false,
-                        to,
-                        is_to_end,
-                        is_reset,
-                        reason,
-                    },
-                });
-            }
-            AppEvent::PartitionCount { topic, count } => {
-                let what = (topic, count);
-                app.partition_counts.push(Timed { at_ms, what });
-            }
-            AppEvent::CommittedUnacknowledged { for_us, .. } => {
-                app.early_commits.push(millis(time_us - for_us)..at_ms);
-            }
-            AppEvent::Problem {
-                node,
-                problem,
-                for_us,
-                ..
-            } => {
-                if let ConnectionProblem::Tls(why) = &problem {
-                    app.tls_failure = Some(Timed {
-                        at_ms,
-                        what: (node, why.clone()),
-                    });
-                }
-                if let ConnectionProblem::UnsupportedVersion {
-                    api,
-                    version,
-                    lowest,
-                    highest,
-                } = problem
-                    && app.unsupported.iter().all(|known| known.api != api)
-                {
-                    app.unsupported.push(UnsupportedRequest {
-                        at_ms,
-                        node,
-                        api,
-                        version,
-                        lowest,
-                        highest,
-                    });
-                }
-                waits
-                    .problems
-                    .push((time_us - for_us..*time_us, node, problem));
-            }
-            AppEvent::Fired(what) => {
-                // A run that is cut short has no final count.
-                for app_rule in app.rules.iter_mut().filter(|rule| rule.name == what.rule) {
-                    app_rule.fired += 1;
-                }
-                app.trace.firings.push(Timed {
-                    at_ms: millis(time_us - what.earlier_us),
-                    what,
-                });
-            }
-            AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
-            AppEvent::Point(point) => app.trace.points.push(point),
-            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed {
-                at_ms: millis(time_us - what.earlier_us),
-                what,
-            }),
-            AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
-                app.exits.push(Timed {
-                    at_ms,
-                    what: AppExit {
-                        is_crash: exit.is_crash(),
-                        exit,
-                    },
-                });
-            }
-            AppEvent::ResolverLost => app.has_lost_resolver = true,
-            AppEvent::Input { topic } => {
-                app.inputs.insert(topic);
-            }
-            AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
-            AppEvent::Unanswered {
-                instance,
-                api,
-                node,
-                for_us,
-                is_late,
-            } => {
-                waits.unanswered.push(Unanswered {
-                    instance,
-                    during: time_us - for_us..*time_us,
-                    api,
-                    node,
-                    is_late,
-                });
-            }
-            AppEvent::CoordinatorLost { node, for_us } => waits
-                .lost_coordinators
-                .push((time_us - for_us..*time_us, node)),
-            AppEvent::LongTransaction { for_us } => {
-                waits.transactions.push(time_us - for_us..*time_us);
-            }
-            AppEvent::Client(client) => {
-                app.clients.insert(client);
-            }
-            AppEvent::Topic { topic, is_output } => {
-                if is_output {
-                    app.outputs.insert(topic.clone());
-                }
-                app.topics.insert(topic);
-            }
-            AppEvent::UnknownTopic { topic } => {
-                app.unknown_topics.insert(topic);
-            }
-            AppEvent::Capped(capped) => {
-                app.capped_versions.insert(capped);
-            }
-            AppEvent::Violation { detail, .. } => app.protocol_errors.push(detail),
-            AppEvent::Second(second) => {
-                app.counts.add(&second.counts);
-                app.seconds.push(*second);
-            }
-            AppEvent::Rebalance { took_us, .. } if *time_us >= 0 && self.drain_us.is_none() => {
-                app.assignments += 1;
-                app.longest_rebalance_ms = app.longest_rebalance_ms.max(millis(took_us));
-            }
-            AppEvent::Rejoined if *time_us >= 0 && self.drain_us.is_none() => app.assignments += 1,
-            AppEvent::Offsets {
-                partition,
-                position,
-                committed,
-            } => {
-                app.offsets
-                    .entry(partition)
-                    .or_default()
-                    .push(OffsetSample {
-                        at_ms,
-                        position,
-                        committed,
-                    });
-            }
-            AppEvent::Resumed(what) => {
-                // The reader can catch up before the next sample.
-                let offsets = OffsetSample {
-                    at_ms,
-                    position: Some(what.offset),
-                    committed: what.committed,
-                };
-                app.offsets
-                    .entry(what.partition.clone())
-                    .or_default()
-                    .push(offsets);
-                app.resumed.push(Timed { at_ms, what });
-            }
-            AppEvent::Misrouted {
-                instance,
-                partition,
-                node,
-                leader,
-                known_for_us,
-            } => {
-                let all = &mut waits.misrouted;
-                let known_since_us = time_us - known_for_us;
-                let is_same = |misrouted: &&mut Misrouted| {
-                    (
-                        misrouted.instance,
-                        &misrouted.partition,
-                        misrouted.known_since_us,
-                    ) == (instance, &partition, known_since_us)
-                };
-                match all.iter_mut().rev().take(1_000).find(is_same) {
-                    Some(misrouted) => {
-                        misrouted.during.end = *time_us;
-                        misrouted.requests += 1;
-                    }
-                    None => {
-                        all.push(Misrouted {
-                            instance,
-                            partition,
-                            node,
-                            leader,
-                            known_since_us,
-                            during: *time_us..*time_us,
-                            requests: 1,
-                        });
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// The records that would have ended such a gap were not seen.
-    pub(super) fn is_unmeasured_gap(&self, event: &Event) -> bool {
-        matches!(
-            event,
-            Event::Gap { group, .. } if self.process(owner_of(group)).is_some_and(App::is_unmeasured)
-        )
-    }
-
-    /// The longest wait in this time of a Produce request that never got its response.
-    pub(super) fn longest_unanswered_write_us(
-        &self,
-        app: &str,
-        during_us: &Range<i64>,
-    ) -> Option<i64> {
-        let requests = self.waits.get(app)?.unanswered.iter();
-        requests
-            .filter(|request| request.api == "Produce" && !request.is_late)
-            .filter(|request| {
-                request.during.start < during_us.end && during_us.start < request.during.end
-            })
-            .map(|request| request.during.end - request.during.start)
-            .max()
-    }
-
-    pub(super) fn dropped(&self) -> u64 {
-        self.entries.saturating_sub(KEPT_MAX)
-    }
-
-    /// The applications, without the results that [`Analysis::apps`] adds.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &App> {
-        self.all.values()
-    }
-
-    /// An application, as opposed to a group.
-    pub(super) fn process(&self, name: &str) -> Option<&App> {
-        self.all.get(name).filter(|app| app.is_process())
-    }
-}
 
 impl Analysis {
     pub(super) fn apps(
@@ -594,50 +61,11 @@ impl Analysis {
                 .iter()
                 .map(|stall| millis(stall.segment.from_us)..millis(stall.segment.until_us))
                 .collect();
-            let group = findings.groups.iter().find(|group| group.name == app.name);
             if app.is_process() {
-                (app.longest_outage_ms, app.failed) = (
-                    millis(longest_us),
-                    app.is_verifiable().then_some(app.counts.reported_failed),
-                );
-                app.logged = self.signals.new_log_lines(&app.name);
-                app.waited_per_second = self.signals.waited_per_second(&app.name);
-                if app.audit == AppAudit::default() && !app.is_audited {
-                    app.audit.not_audited = Some(
-                        self.audit
-                            .skipped()
-                            .unwrap_or("the run ended first")
-                            .to_owned(),
-                    );
-                }
+                app.longest_outage_ms = millis(longest_us);
+                self.measure_process(&mut app);
             } else {
-                let wire_us = self
-                    .apps
-                    .observed_us
-                    .get(&app.name)
-                    .filter(|us| **us > self.basis(&app.name).threshold_us);
-                app.longest_outage_ms = wire_us.copied().map_or(0, millis);
-                app.failed = group.map(|group| group.totals.failed);
-                let audit = findings
-                    .audit
-                    .as_ref()
-                    .filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
-                if let Some(counts) = audit.map(|audit| audit.counts(Some(&app.name))) {
-                    let [found, lost, duplicated, out_of_order] = [
-                        counts.found,
-                        counts.lost,
-                        counts.duplicated,
-                        counts.out_of_order,
-                    ]
-                    .map(Some);
-                    app.audit = AppAudit {
-                        found,
-                        lost,
-                        duplicated,
-                        out_of_order,
-                        ..AppAudit::default()
-                    };
-                }
+                self.measure_observed_group(&mut app, findings);
             }
             if !app.has_joined_several_groups {
                 app.rebalances = self
@@ -646,36 +74,10 @@ impl Analysis {
                     .find(|group| group.name == app.name)
                     .map(|group| group.totals.rebalances);
             }
-            let faults = self.faults_of(known);
-            let waits = &self.apps.waits[&app.name];
-            let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
             let loops = loops(&app.seconds);
-            let clients = app
-                .clients
-                .iter()
-                .map(|client| &client.client_id)
-                .collect_tree::<BTreeSet<_>>()
-                .len()
-                .max(1) as u64;
-            let evidence = BugEvidence {
-                app: &app.name,
-                clients,
-                seconds: &app.seconds,
-                misrouted: &waits.misrouted,
-                stalls: &stalls,
-                loops: &loops,
-                steps_us: &steps_us,
-                faults,
-                processes: &known.processes,
-            };
-            app.unseen_recoveries = checkers::unseen_recoveries(&evidence);
-            app.bugs = checkers::find_bugs(&evidence);
-            for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
-                if app.bugs.iter().all(|known| known.bug != event_bug.bug) {
-                    app.bugs.push(event_bug.clone());
-                }
-            }
+            self.find_bugs(&mut app, &stalls, &loops);
             self.count_skips(&mut app);
+            let waits = &self.apps.waits[&app.name];
             if let Some(work) = &mut app.work {
                 work.stalls = behaviour::hangs(known, waits, &loops, |stall, from_us| {
                     self.outage_of(&known.name, stall, from_us)
@@ -688,6 +90,7 @@ impl Analysis {
                     .fold(app.longest_outage_ms, i64::max);
                 work.commit_failures = commits::failures(self, known);
             }
+            app.stops = stops::find(&app, &self.signals, self.settings.may_be_job(&app.name));
             let only_hangs = !app.stalls().is_empty() && app.bugs.is_empty();
             let exchanges = app.trace.exchanges.iter().map(|exchange| &exchange.what);
             app.had_overloaded_machine =
@@ -700,6 +103,84 @@ impl Analysis {
             app
         };
         self.apps.iter().map(complete).collect()
+    }
+
+    fn measure_process(&self, app: &mut App) {
+        app.failed = app.is_verifiable().then_some(app.counts.reported_failed);
+        app.logged = self.signals.new_log_lines(&app.name);
+        app.waited_per_second = self.signals.waited_per_second(&app.name);
+        if app.audit == AppAudit::default() && !app.is_audited {
+            app.audit.not_audited = Some(
+                self.audit
+                    .skipped()
+                    .unwrap_or("the run ended first")
+                    .to_owned(),
+            );
+        }
+    }
+
+    fn measure_observed_group(&self, app: &mut App, findings: &Findings) {
+        let group = findings.groups.iter().find(|group| group.name == app.name);
+        let wire_us = self
+            .apps
+            .observed_us
+            .get(&app.name)
+            .filter(|us| **us > self.basis(&app.name).threshold_us);
+        app.longest_outage_ms = wire_us.copied().map_or(0, millis);
+        app.failed = group.map(|group| group.totals.failed);
+        let audit = findings
+            .audit
+            .as_ref()
+            .filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
+        if let Some(counts) = audit.map(|audit| audit.counts(Some(&app.name))) {
+            let [found, lost, duplicated, out_of_order] = [
+                counts.found,
+                counts.lost,
+                counts.duplicated,
+                counts.out_of_order,
+            ]
+            .map(Some);
+            app.audit = AppAudit {
+                found,
+                lost,
+                duplicated,
+                out_of_order,
+                ..AppAudit::default()
+            };
+        }
+    }
+
+    fn find_bugs(&self, app: &mut App, stalls: &[StallSegment], loops: &[RequestLoop]) {
+        let faults = self.faults_of(app);
+        let waits = &self.apps.waits[&app.name];
+        let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
+        let clients = app
+            .clients
+            .iter()
+            .map(|client| &client.client_id)
+            .collect_tree::<BTreeSet<_>>()
+            .len()
+            .max(1) as u64;
+        let evidence = BugEvidence {
+            app: &app.name,
+            clients,
+            seconds: &app.seconds,
+            misrouted: &waits.misrouted,
+            stalls,
+            loops,
+            steps_us: &steps_us,
+            faults,
+            processes: &app.processes,
+        };
+        (app.unseen_recoveries, app.bugs) = (
+            checkers::unseen_recoveries(&evidence),
+            checkers::find_bugs(&evidence),
+        );
+        for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
+            if app.bugs.iter().all(|known| known.bug != event_bug.bug) {
+                app.bugs.push(event_bug.clone());
+            }
+        }
     }
 
     /// From the first step or rule to the end of the load.
@@ -798,7 +279,7 @@ impl Analysis {
     ) -> (Vec<StallSegment>, i64) {
         let first_ms = incidents
             .iter()
-            .filter(|incident| incident.by_client.contains_key(app))
+            .filter(|incident| incident.outage_of(app).is_some())
             .map(|incident| incident.start_ms)
             .min();
         let all = &self.intervals;
@@ -848,9 +329,9 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
             .iter()
             .filter(move |second| range.contains(&second.second))
     };
-    let outage = incident.by_client.get(&app.name);
+    let outage = incident.outage_of(&app.name);
     AppImpact {
-        incident: incident.incident,
+        incident: incident.number,
         longest_outage_ms: outage.map_or(0, |outage| outage.longest_outage_ms),
         cause: outage.map_or(Cause::None, |outage| outage.cause),
         stalled_pairs: outage.map_or(0, |outage| outage.stalled_pairs),

@@ -10,11 +10,13 @@ use serde::Serialize;
 
 use super::exposure::Exposure;
 pub use super::hang::AppHang;
+use super::lives::ProcessLives;
+use super::stops::InstanceStop;
 use super::unsupported::UnsupportedRequest;
 use crate::count::Count;
 use crate::explanation::model::{Advice, LogLines};
 use crate::findings::Verdict;
-use crate::incident::model::WholeOutages;
+use crate::incident::outage::WholeOutages;
 use crate::verdict::class::ReasonCode;
 use chaos_app_tracker::bug::Bug;
 use chaos_app_tracker::processes::ProcessFacts;
@@ -23,8 +25,8 @@ use chaos_causes::Cause;
 use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
 use chaos_common::ordering::CollectTree;
 use chaos_recording::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point,
-    Progress, QUOTED_LINES, Resumed, SkipReason, WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, ClientWork, Exchange, Exit, Firing, GroupUse,
+    Point, Progress, QUOTED_LINES, Resumed, SkipReason, WireCounts,
 };
 use chaos_recording::effects::{AppTopics, FlowResult, upstream_of};
 use chaos_recording::evidence::log;
@@ -101,6 +103,13 @@ pub struct App {
     pub(crate) partition_counts: Vec<Timed<(TopicName, u32)>>,
     #[serde(skip)]
     pub processes: ProcessFacts,
+    #[serde(skip)]
+    pub(crate) lives: ProcessLives,
+    #[serde(skip)]
+    pub(crate) stops: Vec<InstanceStop>,
+    /// The clients that write, and those that read. Runs without a history have none.
+    #[serde(skip)]
+    pub(crate) client_work: BTreeSet<(ClientWork, Client)>,
     /// Offsets that it never fetched.
     #[serde(skip)]
     pub skips: Vec<Timed<Skip>>,

@@ -49,6 +49,8 @@ struct Entry {
     clients: Vec<String>,
     count: Count,
     affects_verdict: bool,
+    /// That of its problem.
+    effect: Option<String>,
 }
 
 /// One kind of harm in all variants.
@@ -63,6 +65,9 @@ pub struct HarmFinding {
     pub is_serious: bool,
     #[serde(rename = "cells")]
     pub variants: Vec<VariantHarm>,
+    /// For each variant, the effect of the first such problem in its runs.
+    #[serde(skip)]
+    pub effects: Vec<Option<String>>,
 }
 
 /// One kind of harm in the runs of a variant. Controls count, and so does an unusable run that had
@@ -110,6 +115,7 @@ impl RunHarm {
                     clients: problem.clients.clone(),
                     count,
                     affects_verdict: !problem.reasons.is_empty(),
+                    effect: Some(problem.effect.clone()),
                 });
             }
         }
@@ -203,6 +209,7 @@ impl Entry {
             clients: vec![client.to_owned()],
             count,
             affects_verdict: false,
+            effect: None,
         }
     }
 }
@@ -252,19 +259,24 @@ fn exits(problem: &Problem, findings: &Findings) -> u64 {
         .apps
         .iter()
         .filter(|app| problem.concerns(&app.name));
-    let exits = apps.flat_map(|app| &app.exits);
-    exits.filter(|exit| !exit.what.exit.is_planned).count() as u64
+    let stops = apps.flat_map(|app| &app.stops);
+    let is_own = |instance| matches!(problem.key, Key::Exit(_, own) if own == instance);
+    stops
+        .filter(|stop| stop.exit().is_some() && is_own(stop.instance))
+        .count() as u64
 }
 
 fn client_outage(incidents: &[Incident]) -> Option<Entry> {
-    let (client, longest) = incidents
+    let longest = incidents
         .iter()
-        .flat_map(|incident| &incident.by_client)
-        .filter(|(_, incident)| {
-            incident.parts.cause.is_some() && CLIENT_CAUSES.contains(&incident.cause)
-        })
-        .max_by_key(|(_, incident)| incident.longest_outage_ms)?;
-    Some(Entry::new(Kind::Outage, client, longest.outage_ms()))
+        .flat_map(Incident::pair_outages)
+        .filter(|outage| outage.parts.cause.is_some() && CLIENT_CAUSES.contains(&outage.cause))
+        .max_by_key(|outage| outage.longest_outage_ms)?;
+    Some(Entry::new(
+        Kind::Outage,
+        &longest.client,
+        longest.outage_ms(),
+    ))
 }
 
 /// One finding for each kind of harm that any run had, the worst first.
@@ -278,9 +290,12 @@ pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
     let mut findings = Vec::new();
     for (kind, entries) in by_kind {
         let mut of_variants = Vec::new();
+        let mut effects = Vec::new();
         for variant in variants.iter().filter(|variant| !variant.is_control) {
             let with_controls = variants.iter().filter(|other| other.name == variant.name);
             let runs = with_controls.flat_map(|other| &other.runs);
+            let mut own = runs.clone().flat_map(|run| run.harm.of_kind(kind));
+            effects.push(own.find_map(|entry| entry.effect.clone()));
             of_variants.push(VariantHarm::of(runs, kind, &entries));
         }
         let mut clients = BTreeSet::new();
@@ -295,6 +310,7 @@ pub(super) fn findings(variants: &[VariantRuns]) -> Vec<HarmFinding> {
             clients,
             is_serious: misses_records || entries.iter().any(|entry| entry.affects_verdict),
             variants: of_variants,
+            effects,
         });
     }
     // A shortfall includes the failed records, of which the wire shows only a part.

@@ -3,6 +3,7 @@
 use super::AttributedFinding;
 use crate::apps::model::App;
 use crate::incident::model::Incident;
+use crate::incident::outage::ClientOutage;
 use chaos_recording::effects::{FindingKind, FlowFinding, LossEvent, LossEventKind};
 use chaos_recording::files::millis;
 
@@ -22,11 +23,7 @@ const IN_PROCESS_MS: i64 = 2_000;
 /// Prefers an incident of the cluster or of the flow's own applications to one of another client,
 /// such as a later pipeline stage.
 fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -> Option<u32> {
-    let of_steps = || {
-        incidents
-            .iter()
-            .filter(|incident| !incident.steps.is_empty() && !incident.is_partial)
-    };
+    let of_steps = || incidents.iter().filter(|incident| incident.is_step());
     let is_own = |incident: &&Incident| {
         incident
             .named_group
@@ -47,17 +44,21 @@ fn incident_at(at_ms: i64, apps: &[String], incidents: &[Incident]) -> Option<u3
             .named_group
             .as_ref()
             .is_none_or(|group| apps.contains(group));
-        !incident.steps.is_empty() && !incident.is_partial && is_own && incident.start_ms <= at_ms
+        incident.is_step() && is_own && incident.start_ms <= at_ms
     })?;
-    (last.end_ms.is_none() || at_ms <= recovered_ms(last) + AFTERMATH_MS).then_some(last.incident)
+    (last.end_ms.is_none() || at_ms <= all_recovered_ms(last) + AFTERMATH_MS).then_some(last.number)
 }
 
 /// The later of the incident's repair and the end of its outage.
-fn recovered_ms(incident: &Incident) -> i64 {
+fn recovered_ms(incident: &Incident, outage: &ClientOutage) -> i64 {
     incident
         .end_ms
         .unwrap_or(incident.start_ms)
-        .max(incident.start_ms + incident.longest_outage_ms)
+        .max(incident.start_ms + outage.longest_outage_ms)
+}
+
+fn all_recovered_ms(incident: &Incident) -> i64 {
+    recovered_ms(incident, &incident.overall)
 }
 
 /// Inputs are affected during an incident, or just before it if they are still in the application's
@@ -71,12 +72,11 @@ fn closest<'a>(
     // The outage of another application does not make the incident longer for this flow.
     let own_recovery_ms = |incident: &Incident| {
         let recoveries_ms = incident
-            .by_client
-            .iter()
-            .filter(|(name, outage)| !outage.is_of_app || apps.contains(name))
-            .map(|(_, outage)| recovered_ms(outage));
-        if incident.by_client.is_empty() {
-            recovered_ms(incident)
+            .pair_outages()
+            .filter(|outage| !outage.is_of_app() || apps.contains(&outage.client))
+            .map(|outage| recovered_ms(incident, outage));
+        if incident.pair_outages().next().is_none() {
+            all_recovered_ms(incident)
         } else {
             recoveries_ms.fold(incident.end_ms.unwrap_or(incident.start_ms), i64::max)
         }
@@ -108,7 +108,7 @@ fn closest<'a>(
         Some(ms) => ms.min(own_recovery_ms(incident)) - ms.max(incident.start_ms),
         None => last_ms.min(end_ms(incident)) - first_ms.max(incident.start_ms),
     });
-    closest.map(|incident| incident.incident)
+    closest.map(|incident| incident.number)
 }
 
 /// Whether inputs are missing both before the first step and well after the last. A fault can lose
@@ -117,7 +117,7 @@ pub(super) fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incid
     let Some(end_ms) = incidents
         .iter()
         .filter(|incident| !incident.steps.is_empty())
-        .map(recovered_ms)
+        .map(all_recovered_ms)
         .max()
     else {
         return true;
@@ -151,7 +151,7 @@ fn is_at_final_stop(finding: &FlowFinding, app: &App, incidents: &[Incident]) ->
         return false;
     };
     finding.kind == FindingKind::Missing
-        && finding.first_ms > incidents.iter().map(recovered_ms).chain([0]).max()
+        && finding.first_ms > incidents.iter().map(all_recovered_ms).chain([0]).max()
         && finding.last_ms >= Some(end_ms - LAST_INPUTS_MS)
         && finding.count <= app.committed_after(end_ms)
 }

@@ -422,6 +422,9 @@ impl Signals {
             .closing_us
             .map_or(i64::MAX, |closing_us| closing_us.div_euclid(SECOND_US));
         let lines = |(key, series): (&Key, &Series)| {
+            let What::Logged(kind) = &key.what else {
+                return None;
+            };
             let samples = series.within(&load);
             let first = samples.first()?.second;
             let last = samples.last()?.second;
@@ -429,15 +432,14 @@ impl Signals {
             // Without a level, a line of the warm-up can be a mere status report, such as
             // `failed=0`.
             let has_error_level = is_error && log::level(series.text_at(first)).is_some();
-            (matches!(key.what, What::Logged(_))
-                && (has_error_level || series.samples[0].second >= 0))
-                .then(|| LogLines {
-                    count: samples.iter().map(|sample| sample.count).sum(),
-                    start_ms: first * 1_000,
-                    end_ms: (last + 1) * 1_000,
-                    message: log::message(series.text_at(first)),
-                    is_error,
-                })
+            (has_error_level || series.samples[0].second >= 0).then(|| LogLines {
+                count: samples.iter().map(|sample| sample.count).sum(),
+                start_ms: first * 1_000,
+                end_ms: (last + 1) * 1_000,
+                message: log::message(series.text_at(first)),
+                is_error,
+                kinds: vec![kind.clone()],
+            })
         };
         let mut kinds = Vec::from_iter(self.best_series(client).into_iter().filter_map(lines));
         // Lines of different kinds can have one message.
@@ -446,12 +448,49 @@ impl Signals {
             let is_same = (&next.message, next.is_error) == (&first.message, first.is_error);
             if is_same {
                 first.count += next.count;
+                first.kinds.append(&mut next.kinds);
                 first.end_ms = first.end_ms.max(next.end_ms);
             }
             is_same
         });
         kinds.order_by_key(|lines| (std::cmp::Reverse(lines.count), lines.start_ms));
         kinds
+    }
+
+    /// The first second after this one in which any client had a response of one of these APIs, and
+    /// no error in one.
+    pub(crate) fn first_served(&self, is_api: impl Fn(i16) -> bool, after: i64) -> Option<i64> {
+        let mut seconds = Vec::new();
+        for observed in self.clients.values() {
+            for (key, series) in observed {
+                let What::Responses(Some(api)) = key.what else {
+                    continue;
+                };
+                if !is_api(api) {
+                    continue;
+                }
+                let has_failed = |second: i64| {
+                    observed.iter().any(|(other, errors)| {
+                        matches!(other.what, What::Error(_, of_api) if of_api == Some(api))
+                            && errors.at(second).is_some()
+                    })
+                };
+                let mut later = series.within(&(after + 1..i64::MAX)).iter();
+                let served = later.find(|sample| sample.count > 0 && !has_failed(sample.second));
+                seconds.extend(served.map(|sample| sample.second));
+            }
+        }
+        seconds.into_iter().min()
+    }
+
+    /// The first second after this one in which a coordinator reported a change of this client's
+    /// group.
+    pub(crate) fn first_group_change(&self, client: &str, after: i64) -> Option<i64> {
+        let observed = self.clients.get(client)?.iter();
+        let changes = observed.filter(|(key, _)| key.what.is_membership());
+        let firsts =
+            changes.filter_map(|(_, series)| series.within(&(after + 1..i64::MAX)).first());
+        firsts.map(|sample| sample.second).min()
     }
 
     /// Whether a client asked for a producer ID, or got an error that only an idempotent producer

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, Range};
 
-use crate::explanation::model::{CauseSegment, Parts, location};
+use crate::explanation::model::{CauseSegment, Observation, Parts, Subject, location};
 use crate::explanation::phrases::clause;
 use chaos_causes::Cause;
 use chaos_causes::{Origin, OutageSegment, Reason, Why, reason};
@@ -195,7 +195,11 @@ impl Proof {
     pub(crate) fn parts(&self, group: &str) -> Parts {
         match clause(self.reason, group) {
             Some(text) if self.reason.is_wait_state() => Parts {
-                observations: vec![(Some(self.from_us / 1_000), text)],
+                observations: vec![Observation {
+                    at_ms: Some(self.from_us / 1_000),
+                    text,
+                    subject: Subject::of_reason(self.reason.why),
+                }],
                 ..Parts::default()
             },
             cause => Parts {

@@ -7,7 +7,7 @@ use super::Signals;
 use crate::Analysis;
 use crate::explanation::model::ChangeKind;
 use crate::explanation::model::cause_ms;
-use crate::incident::model::Incident;
+use crate::incident::outage::ClientOutage;
 use chaos_causes::Cause;
 use chaos_common::ids::BrokerId;
 use chaos_recording::broker_second::Usage;
@@ -28,7 +28,7 @@ fn healthy() -> Sample {
         .observed(STALL.end..40, RESPONSES)
 }
 
-fn incident(rows: &[(Range<i64>, SignalRow)]) -> Incident {
+fn incident(rows: &[(Range<i64>, SignalRow)]) -> ClientOutage {
     let stream = rows.iter().fold(healthy(), |stream, (seconds, row)| {
         stream.observed(seconds.clone(), std::slice::from_ref(row))
     });
@@ -40,7 +40,7 @@ fn incident(rows: &[(Range<i64>, SignalRow)]) -> Incident {
     let [incident] = &analysis.findings().incidents[..] else {
         panic!("{:#?}", analysis.findings().incidents)
     };
-    incident.clone()
+    incident.outages[0].clone()
 }
 
 fn changes(rows: &[(Range<i64>, SignalRow)]) -> Vec<String> {
@@ -72,7 +72,7 @@ fn every_second_of_a_stall_has_a_wait_state() {
         (24..25, (Signal::Waiting { api: PRODUCE }, 2, 1, 1_900, "")),
         (25..27, error(PRODUCE, 87, "no key")),
     ];
-    let states = incident(&rows).clients.remove(0).wait_states;
+    let states = incident(&rows).wait_states;
     let expected = [
         (
             20_000,
@@ -109,10 +109,7 @@ fn every_second_of_a_stall_has_a_wait_state() {
 fn requests_without_a_response_are_counted_with_who_ended_them() {
     for (by_client, who) in [(true, "it"), (false, "the other side")] {
         let unanswered = (Signal::Unanswered { api: 1, by_client }, 2, 2, 4_500, "");
-        let states = incident(&[(24..25, unanswered.clone()), (29..30, unanswered)])
-            .clients
-            .remove(0)
-            .wait_states;
+        let states = incident(&[(24..25, unanswered.clone()), (29..30, unanswered)]).wait_states;
         let expected = format!(
             "`steady` got no response to 4 Fetch requests to broker 2, and {who} closed the \
              connection after up to 4.5 s"
@@ -131,7 +128,7 @@ fn requests_without_a_response_are_counted_with_who_ended_them() {
 #[test]
 fn the_backoff_between_two_errors_belongs_to_them() {
     let rows = [20, 25, 29].map(|second| (second..second + 1, error(Some(1), 100, "")));
-    let states = incident(&rows).clients.remove(0).wait_states;
+    let states = incident(&rows).wait_states;
     let expected = [(
         10_000,
         "`steady` got UNKNOWN_TOPIC_ID 9 times in Fetch responses from broker 2",

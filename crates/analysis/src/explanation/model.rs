@@ -5,10 +5,10 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use chaos_causes::Cause;
-use chaos_causes::Reason;
+use chaos_causes::{Cause, Observed, Reason, Why};
 use chaos_common::digits::{capitalize, seconds};
 use chaos_common::ids::BrokerId;
+use chaos_kafka::wire::error::ErrorCode;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct CauseSegment {
@@ -39,15 +39,84 @@ pub struct Parts {
     pub(crate) cause: Option<String>,
     /// What a broker or the client said with the cause.
     pub(crate) message: Option<String>,
-    /// Each with its start, if that is known.
-    pub(crate) observations: Vec<(Option<i64>, String)>,
+    pub(crate) observations: Vec<Observation>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Observation {
+    /// Its start, if that is known.
+    pub(crate) at_ms: Option<i64>,
+    pub(crate) text: String,
+    pub(crate) subject: Subject,
+}
+
+/// What an observation is about. Several sources can show the same fact, and a problem states it
+/// once.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Subject {
+    /// With its name.
+    Error(String),
+    /// A request had a late response, or none.
+    Waiting,
+    FailedConnections,
+    RequestLoop,
+    /// The client sent no request, or only some kinds.
+    Silence,
+    Replication,
+    /// A line of the client's log.
+    Log,
+    /// Nothing was wrong with it, so only the details of an incident have it.
+    Healthy,
+    #[default]
+    Other,
+}
+
+impl Subject {
+    pub(crate) fn of_reason(why: Why) -> Self {
+        let error = |code| Self::Error(ErrorCode(code).name());
+        match why {
+            Why::Rejected(code) | Why::Repeats(_, code) | Why::Observed(Observed::Error(code)) => {
+                error(code)
+            }
+            Why::OutOfSequence => error(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER.0),
+            Why::NoResponse(_) | Why::LateResponse(_) => Self::Waiting,
+            Why::ConnectionsFailed | Why::Observed(Observed::Failed(_)) => Self::FailedConnections,
+            Why::Loop(_) => Self::RequestLoop,
+            _ => Self::Other,
+        }
+    }
+
+    pub(crate) fn of_state(state: State) -> Self {
+        match state {
+            State::NotAsking => Self::Silence,
+            State::WaitingForResponse => Self::Waiting,
+            State::FailingToConnect => Self::FailedConnections,
+            State::Unobserved | State::GettingErrors | State::NotRunning => Self::Other,
+        }
+    }
+
+    pub(crate) fn of_change(change: &Change) -> Self {
+        match (change.kind, &change.code) {
+            (ChangeKind::Error, Some(name)) => Self::Error(name.clone()),
+            (ChangeKind::Slowed, _) => Self::Waiting,
+            (ChangeKind::ConnectionFailed, _) => Self::FailedConnections,
+            (ChangeKind::Repeated, _) => Self::RequestLoop,
+            (ChangeKind::FollowerBehind, _) => Self::Replication,
+            (ChangeKind::Logged, _) => Self::Log,
+            _ => Self::Other,
+        }
+    }
 }
 
 impl Parts {
     /// Adds an observation, and returns it as a further sentence of an explanation.
-    pub(crate) fn remark(&mut self, text: String) -> String {
+    pub(crate) fn remark(&mut self, subject: Subject, text: String) -> String {
         let sentence = format!(" {}.", capitalize(&text));
-        self.observations.push((None, text));
+        self.observations.push(Observation {
+            at_ms: None,
+            text,
+            subject,
+        });
         sentence
     }
 }
@@ -63,6 +132,9 @@ pub(crate) struct LogLines {
     pub(crate) message: String,
     /// Whether the lines are errors rather than warnings.
     pub(crate) is_error: bool,
+    /// See [`chaos_recording::evidence::log::kind`].
+    #[serde(skip)]
+    pub(crate) kinds: Vec<String>,
 }
 
 /// What a client was doing in a part of its stall.
@@ -217,6 +289,8 @@ pub enum Mechanism {
     BootstrapServers,
     /// It commits before its outputs are acknowledged.
     CommitOrder,
+    /// It stops after a temporary error.
+    ErrorHandling,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

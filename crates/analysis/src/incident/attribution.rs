@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::episodes::{self, Episode};
-use super::model::WholeOutages;
+use super::outage::WholeOutages;
 use crate::Analysis;
 use crate::evidence::proof::IDLE_MIN_US;
 use crate::layers::path::OutageExplainer;
@@ -528,7 +528,7 @@ mod tests {
             .findings()
             .incidents
             .iter()
-            .map(|incident| incident.by_client.get("steady")?.whole_outages)
+            .map(|incident| incident.outage_of("steady")?.whole_outages)
             .collect()
     }
 

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::attribution::BACKLOG_US;
-use super::model::{ClientImpact, Incident};
+use super::model::{Incident, UnstalledClient};
+use super::outage::ClientKind;
 use crate::Analysis;
 use crate::coverage::joined;
 use crate::evidence::compare::Comparison;
 use crate::evidence::proof::Proof;
 use crate::explanation::model::{CauseSegment, Change, ChangeKind};
 use chaos_common::ordering::Order;
-use chaos_recording::apps::owner_of;
 
 /// The limit on the clients of one incident that did not stall, and on problems outside incidents.
 const OTHERS_MAX: usize = 20;
@@ -54,12 +54,8 @@ impl<'a> Changes<'a> {
         let end_us = analysis.end_us();
         let mut stalls: BTreeMap<&str, Vec<Range<i64>>> = BTreeMap::new();
         for share in &attribution.shares {
-            let group = analysis
-                .intervals
-                .groups
-                .name(analysis.intervals.intervals[share.interval].pair.group);
             stalls
-                .entry(owner_of(group))
+                .entry(analysis.intervals.client_of(share.interval))
                 .or_default()
                 .push(share.from_us..share.until_us);
         }
@@ -122,35 +118,20 @@ impl<'a> Changes<'a> {
 
     /// `until_us` is the start of the next incident.
     pub(super) fn add_to(&self, incident: &mut Incident, until_us: i64) {
-        let mut clients = Vec::new();
-        for (name, client_incident) in &mut incident.by_client {
-            client_incident.changes = near(
-                &client_incident.breakdown,
-                self.ranked(&client_incident.stall_us, &[name]),
-            );
-            clients.push(ClientImpact::from_incident(name, client_incident));
+        let mut stalled = Vec::new();
+        for outage in &mut incident.outages {
+            if outage.kind == ClientKind::ApplicationGroup || outage.stall_us.is_empty() {
+                continue;
+            }
+            let changes = self.ranked(&outage.stall_us, &[&outage.client]);
+            outage.changes = near(&outage.breakdown, changes);
+            if outage.is_of_group() {
+                outage.wait_states = self.analysis.wait_states(&outage.client, &outage.breakdown);
+            }
+            stalled.push(&*outage);
         }
-        for impact in incident
-            .consumer_groups
-            .iter()
-            .filter(|impact| !impact.is_of_app && !impact.during.is_empty())
-        {
-            let changes = near(
-                &impact.breakdown,
-                self.ranked(&impact.during, &[&impact.name]),
-            );
-            let wait_states = self.analysis.wait_states(&impact.name, &impact.breakdown);
-            clients.push(ClientImpact::from_incident(
-                &impact.name,
-                &Incident {
-                    changes,
-                    wait_states,
-                    ..incident.seen_by(impact)
-                },
-            ));
-        }
-        clients.order_by_key(|client| std::cmp::Reverse(client.longest_outage_ms));
 
+        let overall = &mut incident.overall;
         let start_us = incident.start_ms * 1_000;
         let in_force = start_us
             ..incident
@@ -159,38 +140,27 @@ impl<'a> Changes<'a> {
                 .min(until_us)
                 .min(self.load_us.end)
                 .max(start_us + 1);
-        let during = if incident.stall_us.is_empty() {
-            in_force
+        let is_stall = !overall.stall_us.is_empty();
+        let during = if is_stall {
+            overall.stall_us.clone()
         } else {
-            incident.stall_us.clone()
+            in_force
         };
-        let is_listed = |name: &&str| clients.iter().any(|client| client.name == *name);
-        let others = Vec::from_iter(
-            self.analysis
-                .signals
-                .clients()
-                .filter(|name| !is_listed(name)),
-        );
-        let unstalled = Vec::from_iter(
-            others
-                .iter()
-                .filter_map(|name| self.without_stall(name, &during, !incident.stall_us.is_empty()))
-                .take(OTHERS_MAX),
-        );
-
-        let main = incident.group.as_deref().map(owner_of);
-        incident.changes = match clients
+        let outage_of = |name: &str| stalled.iter().find(|outage| outage.client == name);
+        let clients = self.analysis.signals.clients();
+        let others = Vec::from_iter(clients.filter(|name| outage_of(name).is_none()));
+        incident.unstalled = others
             .iter()
-            .find(|client| Some(client.name.as_str()) == main)
-        {
-            Some(client) => client.changes.clone(),
-            None => near(
-                &incident.breakdown,
-                self.ranked(&during, &main.map_or(others, |main| vec![main])),
-            ),
+            .filter_map(|name| self.without_stall(name, &during, is_stall))
+            .take(OTHERS_MAX)
+            .collect();
+        overall.changes = match outage_of(&overall.client) {
+            Some(outage) => outage.changes.clone(),
+            None if overall.group.is_some() => {
+                near(&overall.breakdown, self.ranked(&during, &[&overall.client]))
+            }
+            None => near(&overall.breakdown, self.ranked(&during, &others)),
         };
-        clients.extend(unstalled);
-        incident.clients = clients;
     }
 
     /// A client's lasting problems, except those during one of its own stalls, whose incident has
@@ -213,7 +183,7 @@ impl<'a> Changes<'a> {
         name: &str,
         during_us: &Range<i64>,
         is_stall: bool,
-    ) -> Option<ClientImpact> {
+    ) -> Option<UnstalledClient> {
         let overlap_us = |problem: &Range<i64>| {
             problem.end.min(during_us.end) - problem.start.max(during_us.start)
         };
@@ -248,15 +218,11 @@ impl<'a> Changes<'a> {
             self.analysis.signals.evidence(name).candidates(during_us),
         ))?
         .reason;
-        Some(ClientImpact {
+        Some(UnstalledClient {
             name: name.to_owned(),
             cause: reason.cause,
             node: reason.node.map(|node| node.0),
-            longest_outage_ms: None,
-            overlap: None,
-            explanation: None,
             changes,
-            wait_states: Vec::new(),
         })
     }
 
@@ -264,15 +230,21 @@ impl<'a> Changes<'a> {
     pub(super) fn outside(&self, incidents: &[Incident]) -> Vec<Change> {
         let mut unlisted = Vec::new();
         for name in self.analysis.signals.clients() {
-            let impacts = incidents
-                .iter()
-                .flat_map(|incident| &incident.clients)
-                .filter(|client| client.name == name);
-            let listed = Vec::from_iter(
-                impacts
-                    .flat_map(|client| &client.changes)
-                    .map(|change| change.start_ms * 1_000..change.end_ms * 1_000),
-            );
+            let mut listed = Vec::new();
+            for incident in incidents {
+                let stalled = incident
+                    .outages
+                    .iter()
+                    .filter(|outage| outage.client == name);
+                let unstalled = incident
+                    .unstalled
+                    .iter()
+                    .filter(|client| client.name == name);
+                let changes = stalled
+                    .flat_map(|outage| &outage.changes)
+                    .chain(unstalled.flat_map(|client| &client.changes));
+                listed.extend(changes.map(|change| change.start_ms * 1_000..change.end_ms * 1_000));
+            }
             for problem in self
                 .problems_without_stall(name)
                 .into_iter()

@@ -4,26 +4,29 @@ use super::advice::{Case, Proven};
 use super::attribution::Attribution;
 use super::damage::model::DamageCause;
 use super::damage::skips;
-use super::model::GroupImpact;
+use super::outage::{ClientKind, ClientOutage};
 use crate::Analysis;
-use crate::explanation::model::{Parts, cause_ms, stated_ms};
+use crate::explanation::model::{Parts, Subject, cause_ms, stated_ms};
 use crate::explanation::phrases::{clause, span};
 use crate::groups::model::{
     ConsumerGroup, GroupTotals, History, PartitionPause, Source, Trigger, kept, length_ms,
 };
-use chaos_causes::Cause;
+use chaos_causes::{Cause, Reason};
 use chaos_common::clock::SECOND_US;
 use chaos_common::digits::{counted, grouped, seconds};
 use chaos_common::ordering::Order;
 use chaos_model::GroupSpec;
 use chaos_recording::steps::InternalTopic;
 
+/// The `layer` of a group's pause in `run.json`.
+const GROUP_LAYER: &str = "consumer_group";
+
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;
 
-/// The affected groups, longest pause first. With `episode` as `None`, the impacts that no step
+/// The affected groups, longest pause first. With `episode` as `None`, the outages that no step
 /// explains.
-pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
+pub(super) fn outages(analysis: &Analysis, episode: Option<usize>) -> Vec<ClientOutage> {
     let Attribution {
         episodes, windows, ..
     } = analysis.attribution();
@@ -47,23 +50,23 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
         .and_then(|at| episodes[at].first.subject.members())
         .map(|(group, _)| group);
     let affected = |group: &ConsumerGroup| {
-        let impact = impact(analysis, group, &keep);
-        (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
+        let outage = outage(analysis, group, &keep);
+        (outage.cause != Cause::None || target == Some(&group.name)).then_some(outage)
     };
     let measured = analysis
         .consumer_groups()
         .iter()
         .filter(|group| !group.history.lacks_fetches);
-    let mut impacts: Vec<GroupImpact> = measured.filter_map(affected).collect();
-    impacts.order_by_key(|impact| -impact.totals.longest_pause_ms);
-    impacts
+    let mut outages = Vec::from_iter(measured.filter_map(affected));
+    outages.order_by_key(|outage| -outage.longest_outage_ms);
+    outages
 }
 
-fn impact(
+fn outage(
     analysis: &Analysis,
     group: &ConsumerGroup,
     keep: &dyn Fn(Source) -> bool,
-) -> GroupImpact {
+) -> ClientOutage {
     let history = &group.history;
     let spec = analysis.settings.consumer_group(&group.name);
     let totals = history.totals(keep);
@@ -77,16 +80,7 @@ fn impact(
         .into_iter()
         .max_by_key(|skip| skip.records)
         .map(|skip| skip.cause);
-    let cause = match longest {
-        Some(pause) => pause.proof.reason.cause,
-        None if skip == Some(DamageCause::CommittedBeforeProcessing) => {
-            Cause::CommittedBeforeProcessing
-        }
-        None if skip == Some(DamageCause::OffsetReset) => Cause::OffsetReset,
-        None if totals.skipped > Some(0) => Cause::Unknown,
-        None if rebalances.is_empty() => Cause::None,
-        None => Cause::Rebalance,
-    };
+    let cause = main_cause(longest, skip, &totals, !rebalances.is_empty());
     let periods = || {
         pauses
             .iter()
@@ -119,30 +113,18 @@ fn impact(
     }
     let (mut explanation, mut parts) = explanation(analysis, &group.name, longest, &totals);
     if let Some(text) = commits {
-        explanation += &parts.remark(text);
+        explanation += &parts.remark(Subject::Other, text);
     }
-    if let Some(pause) =
-        longest.filter(|pause| pause.proof.reason.cause == Cause::CoordinatorUnavailable)
-    {
-        let periods = analysis.layers.coordinator_blocks(
-            InternalTopic::Offsets,
-            &group.group_id,
-            &analysis.settings,
-        );
-        if let Some((_, reason)) = periods
-            .iter()
-            .find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end)))
-        {
-            let clause = clause(*reason, &group.name);
-            if let Some(clause) = &clause {
-                explanation += &format!(" During the pause, {clause}.");
-            }
-            parts.cause = parts
-                .cause
-                .zip(clause)
-                .map(|(waited, why)| format!("{waited}; {why}"));
-            proofs.push(Proven::OffsetsReplicas);
+    if let Some(reason) = longest.and_then(|pause| coordinator_block(analysis, group, pause)) {
+        let clause = clause(reason, &group.name);
+        if let Some(clause) = &clause {
+            explanation += &format!(" During the pause, {clause}.");
         }
+        parts.cause = parts
+            .cause
+            .zip(clause)
+            .map(|(waited, why)| format!("{waited}; {why}"));
+        proofs.push(Proven::OffsetsReplicas);
     }
     let case = Case {
         during_us: longest.map_or(0..0, |pause| pause.during.clone()),
@@ -153,20 +135,71 @@ fn impact(
         group: Some((&totals, total_partitions)),
         ..Case::new(analysis, &group.name, proofs)
     };
-    let advice = case.advice();
-    GroupImpact {
-        name: group.name.clone(),
+    let breakdown = longest.map_or_else(Vec::new, |pause| pause.breakdown.clone());
+    ClientOutage {
+        client: group.name.clone(),
+        kind: if group.is_app {
+            ClientKind::ApplicationGroup
+        } else {
+            ClientKind::ConsumerGroup
+        },
         cause,
+        layer: Some(GROUP_LAYER.to_owned()),
+        node: breakdown
+            .iter()
+            .find(|part| part.cause == cause)
+            .and_then(|part| part.node),
+        group: Some(group.name.clone()),
         partition: longest.map(|pause| pause.partition.to_string()),
-        total_partitions,
-        breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
+        stalled_pairs: totals.paused_partitions,
+        total_pairs: total_partitions,
+        never_recovered: totals.paused_at_end,
+        longest_outage_ms: totals.longest_pause_ms,
+        stall_us: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
+        breakdown,
         explanation,
         parts,
-        advice,
-        during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
-        is_of_app: group.is_app,
-        totals,
+        advice: case.advice(),
+        group_totals: Some(totals),
+        ..ClientOutage::default()
     }
+}
+
+/// That of the longest pause, or else of the skipped records.
+fn main_cause(
+    longest: Option<&PartitionPause>,
+    skip: Option<DamageCause>,
+    totals: &GroupTotals,
+    has_rebalanced: bool,
+) -> Cause {
+    match (longest, skip) {
+        (Some(pause), _) => pause.proof.reason.cause,
+        (None, Some(DamageCause::CommittedBeforeProcessing)) => Cause::CommittedBeforeProcessing,
+        (None, Some(DamageCause::OffsetReset)) => Cause::OffsetReset,
+        _ if totals.skipped > Some(0) => Cause::Unknown,
+        _ if has_rebalanced => Cause::Rebalance,
+        _ => Cause::None,
+    }
+}
+
+/// Why the partition of `__consumer_offsets` kept the group from having a coordinator.
+fn coordinator_block(
+    analysis: &Analysis,
+    group: &ConsumerGroup,
+    pause: &PartitionPause,
+) -> Option<Reason> {
+    if pause.proof.reason.cause != Cause::CoordinatorUnavailable {
+        return None;
+    }
+    let middle_us = pause.during.start.midpoint(pause.during.end);
+    let periods = analysis.layers.coordinator_blocks(
+        InternalTopic::Offsets,
+        &group.group_id,
+        &analysis.settings,
+    );
+    let mut periods = periods.into_iter();
+    let (_, reason) = periods.find(|(during, _)| during.contains(&middle_us))?;
+    Some(reason)
 }
 
 /// A sentence, if busy members spent more of a pause in commits than on records.
@@ -243,9 +276,12 @@ fn explanation(
         }
     }
     match totals.catch_up_ms {
-        None => text += &parts.remark("the group never caught up".to_owned()),
+        None => text += &parts.remark(Subject::Other, "the group never caught up".to_owned()),
         Some(ms @ 1_000..) => {
-            text += &parts.remark(format!("catching up took {} s", seconds(ms * 1_000)));
+            text += &parts.remark(
+                Subject::Other,
+                format!("catching up took {} s", seconds(ms * 1_000)),
+            );
         }
         Some(_) => {}
     }

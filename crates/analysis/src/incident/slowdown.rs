@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::model::Incident;
+use super::outage::ClientOutage;
 use crate::Analysis;
+use crate::explanation::model::Subject;
 use crate::explanation::phrases::span;
-use crate::load::quantiles;
+use crate::load::{has_risen, quantiles};
 use crate::parts::RunPart;
 use crate::replication::{Copying, SlowReplica};
 use chaos_causes::Cause;
@@ -17,10 +18,6 @@ use chaos_common::ids::{BrokerId, StepNumber};
 use chaos_common::ordering::Tree;
 use chaos_recording::histogram::LatencyHistogram;
 use chaos_recording::layer_events::Layer;
-
-/// A p99 has risen if it is this many times that of the baseline, and higher by this much.
-const RISE_FACTOR: i64 = 3;
-const RISE_MIN_US: i64 = 50_000;
 
 /// A follower needs this long for an empty replica, with one backoff.
 const COPY_MIN_US: i64 = 2_000_000;
@@ -55,7 +52,7 @@ impl<'a> Latency<'a> {
     }
 
     fn has_risen(&self) -> bool {
-        self.p99_us >= (RISE_FACTOR * self.baseline_us).max(self.baseline_us + RISE_MIN_US)
+        has_risen(self.p99_us, self.baseline_us)
     }
 
     fn describe(&self) -> String {
@@ -68,13 +65,17 @@ impl<'a> Latency<'a> {
     }
 }
 
-/// `during` lasts until the next incident.
-pub(super) fn explain(
-    analysis: &Analysis,
-    incident: &mut Incident,
-    episode: Option<usize>,
-    during: &Range<i64>,
-) {
+/// When an incident happened.
+pub(super) struct Period {
+    pub(super) episode: Option<usize>,
+    pub(super) first_step: Option<u32>,
+    /// Until the next incident.
+    pub(super) during_us: Range<i64>,
+    pub(super) end_ms: Option<i64>,
+}
+
+pub(super) fn explain(analysis: &Analysis, outage: &mut ClientOutage, period: &Period) {
+    let during = &period.during_us;
     let end_us = analysis.end_us();
     let length_us = |copy: &Copying| copy.during.end.min(end_us) - copy.during.start;
     let copies = analysis
@@ -85,19 +86,19 @@ pub(super) fn explain(
     let copies =
         copies.filter(|copy| copy.is_reassignment || copy.rate() >= Some(CATCH_UP_RATE_MIN));
     if let Some(copy) = copies
-        .filter(|copy| !overlaps_other_outage(analysis, copy, episode))
+        .filter(|copy| !overlaps_other_outage(analysis, copy, period.episode))
         .max_by_key(|copy| length_us(copy))
     {
-        with_copy(analysis, incident, copy, length_us(copy));
-    } else if incident.parts.cause.is_none()
-        || matches!(incident.cause, Cause::SlowBroker | Cause::FollowerLag)
+        with_copy(analysis, outage, copy, length_us(copy));
+    } else if outage.parts.cause.is_none()
+        || matches!(outage.cause, Cause::SlowBroker | Cause::FollowerLag)
     {
         let in_force = during.start
-            ..incident
+            ..period
                 .end_ms
                 .map_or(end_us, |ms| ms * 1_000)
                 .min(during.end);
-        with_slow_replica(analysis, incident, &in_force);
+        with_slow_replica(analysis, outage, period.first_step, &in_force);
     }
 }
 
@@ -115,22 +116,23 @@ fn overlaps_other_outage(analysis: &Analysis, copy: &Copying, episode: Option<us
 
 /// Without a stall, the incident gets the code of what was observed. A stall keeps the cause of its
 /// proof.
-fn name(incident: &mut Incident, cause: Cause, brokers: &[BrokerId], latency: &Latency<'_>) {
-    if incident.cause == Cause::None {
-        incident.cause = cause;
-        incident.layer = Some(Layer::Delivery.name().to_owned());
-        incident.group = Some(latency.group.to_owned());
-        incident.node = if let [only] = brokers {
+fn name(outage: &mut ClientOutage, cause: Cause, brokers: &[BrokerId], latency: &Latency<'_>) {
+    if outage.cause == Cause::None {
+        outage.cause = cause;
+        outage.layer = Some(Layer::Delivery.name().to_owned());
+        latency.group.clone_into(&mut outage.client);
+        outage.group = Some(latency.group.to_owned());
+        outage.node = if let [only] = brokers {
             Some(only.0)
         } else {
             None
         };
-        "No write stalled.".clone_into(&mut incident.explanation);
-        incident.parts.effect = latency.describe();
+        "No write stalled.".clone_into(&mut outage.explanation);
+        outage.parts.effect = latency.describe();
     }
 }
 
-fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, length_us: i64) {
+fn with_copy(analysis: &Analysis, outage: &mut ClientOutage, copy: &Copying, length_us: i64) {
     let Some(latency) = Latency::worst(
         analysis,
         copy.latencies
@@ -148,7 +150,7 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
         (Cause::ReplicaCatchUp, "lagging replica")
     };
     if latency.has_risen() {
-        name(incident, cause, &brokers, &latency);
+        name(outage, cause, &brokers, &latency);
     } else if !copy.is_reassignment {
         return;
     }
@@ -161,19 +163,21 @@ fn with_copy(analysis: &Analysis, incident: &mut Incident, copy: &Copying, lengt
         .map(|rate| format!(" with a throttle of {}/s", bytes(rate)))
         .unwrap_or_default();
     let replicas = counted(copy.replicas.len(), noun);
-    incident.remark(format!(
+    outage.remark(format!(
         "broker {} copied {replicas} for {}{throttle}{rate}",
         listed(&brokers),
         span(length_us)
     ));
-    incident.remark(format!("meanwhile, {}", latency.describe()));
+    outage.remark(format!("meanwhile, {}", latency.describe()));
 }
 
-fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Range<i64>) {
-    let part = incident
-        .steps
-        .first()
-        .map(|step| RunPart::Step(StepNumber(*step)));
+fn with_slow_replica(
+    analysis: &Analysis,
+    outage: &mut ClientOutage,
+    first_step: Option<u32>,
+    during: &Range<i64>,
+) {
+    let part = first_step.map(|step| RunPart::Step(StepNumber(step)));
     let histograms = analysis.loads.iter().filter_map(|(group, load)| {
         let (_, load) = load.parts().find(|(run_part, _)| Some(*run_part) == part)?;
         Some((
@@ -184,12 +188,12 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
     let latency = Latency::worst(analysis, histograms).filter(Latency::has_risen);
     let slow = analysis.replication.slow_replicas(during);
     // If more than two brokers are slow, the whole cluster is busy and no single broker is named.
-    if !(1..=2).contains(&slow.len()) || (latency.is_none() && incident.stalled_pairs == 0) {
+    if !(1..=2).contains(&slow.len()) || (latency.is_none() && outage.stalled_pairs == 0) {
         return;
     }
     if let Some(latency) = &latency {
         name(
-            incident,
+            outage,
             Cause::SlowBroker,
             &Vec::from_iter(slow.iter().map(|replica| replica.broker)),
             latency,
@@ -212,14 +216,17 @@ fn with_slow_replica(analysis: &Analysis, incident: &mut Incident, during: &Rang
             )
         }
     };
-    incident.remark(format!(
-        "during the incident, {}",
-        joined(slow.iter().map(role), ", and ")
-    ));
+    outage.remark_on(
+        Subject::Replication,
+        format!(
+            "during the incident, {}",
+            joined(slow.iter().map(role), ", and ")
+        ),
+    );
     if let Some(latency) = latency
-        && !incident.steps.is_empty()
+        && first_step.is_some()
     {
-        incident.remark(format!(
+        outage.remark(format!(
             "in the window of its first step, {}",
             latency.describe()
         ));

@@ -26,7 +26,13 @@ fn incidents(stream: Sample) -> Vec<Incident> {
 fn outline(stream: Sample) -> Vec<(Vec<u32>, Cause, i64)> {
     incidents(stream)
         .into_iter()
-        .map(|incident| (incident.steps, incident.cause, incident.longest_outage_ms))
+        .map(|incident| {
+            (
+                incident.steps,
+                incident.overall.cause,
+                incident.overall.longest_outage_ms,
+            )
+        })
         .collect()
 }
 
@@ -45,7 +51,7 @@ fn a_stall_that_begins_after_later_steps_belongs_to_the_fault_that_caused_it() {
         .findings()
         .incidents
         .iter()
-        .map(|incident| (&incident.steps[..], incident.stalled_pairs))
+        .map(|incident| (&incident.steps[..], incident.overall.stalled_pairs))
         .collect();
     assert_eq!(stalled, [(&[1, 2][..], 3), (&[3][..], 0)]);
     let counts: Vec<_> = analysis
@@ -108,7 +114,11 @@ fn a_kill_without_evidence_has_an_unknown_cause_and_no_advice() {
         panic!()
     };
     assert_eq!(
-        (incident.cause, &incident.layer, incident.advice.len()),
+        (
+            incident.overall.cause,
+            &incident.overall.layer,
+            incident.overall.advice.len()
+        ),
         (Cause::Unknown, &None, 0)
     );
 }
@@ -245,7 +255,7 @@ fn rejected_sends_are_an_outage_only_where_no_partition_stalled() {
     let counts = |stream| {
         incidents(stream)
             .iter()
-            .map(|incident| (incident.stalled_pairs, incident.total_pairs))
+            .map(|incident| (incident.overall.stalled_pairs, incident.overall.total_pairs))
             .collect::<Vec<_>>()
     };
     let rejected = || cluster().gap(Pair("steady", 0, -1), 5_000, Some(9_000));
@@ -271,7 +281,7 @@ fn a_later_stall_of_a_partition_does_not_hide_rejected_sends() {
     assert_eq!(
         incidents(rejected())
             .iter()
-            .map(|incident| incident.longest_outage_ms)
+            .map(|incident| incident.overall.longest_outage_ms)
             .max(),
         Some(17_000)
     );

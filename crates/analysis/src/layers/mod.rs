@@ -249,6 +249,20 @@ impl Layers {
         ))
     }
 
+    /// Whether all replicas of a partition were running and in sync.
+    pub(crate) fn is_healthy(&self, name: &TopicPartition, at_us: i64) -> bool {
+        let partition = self.index.find_partition(&name.topic, name.partition);
+        let Some(state) = partition.and_then(|partition| self.log.state_at(partition, at_us))
+        else {
+            return false;
+        };
+        let isr = self.index.nodes(state.isr);
+        let is_ready = |node: &BrokerId| {
+            isr.contains(node) && !self.health.was_down(*node, &(at_us..at_us + 1))
+        };
+        self.replicas_of(name).iter().all(is_ready)
+    }
+
     /// When a broker first reported a change or a later state. That includes a later state equal to
     /// the one before the change, because a broker that was down in between never reports a
     /// difference.

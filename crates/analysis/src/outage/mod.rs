@@ -27,6 +27,7 @@ use std::ops::Range;
 use crate::layers::index::Names;
 use chaos_common::ids::{PartitionIndex, ProducerIndex, TopicName};
 use chaos_common::ordering::{CollectTree, Order};
+use chaos_recording::apps::owner_of;
 use chaos_recording::event::{Event, TimedEvent};
 
 /// An interval is an outage if it is this much longer than the baseline's p99.
@@ -137,6 +138,11 @@ impl Default for OutageIntervals {
 }
 
 impl OutageIntervals {
+    /// The producer group or application of the interval at this position.
+    pub(crate) fn client_of(&self, interval: usize) -> &str {
+        owner_of(self.groups.name(self.intervals[interval].pair.group))
+    }
+
     pub(crate) fn fold(&mut self, timed: &TimedEvent) {
         match &timed.event {
             Event::RunStarted(run) => {

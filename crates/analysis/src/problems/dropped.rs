@@ -53,7 +53,7 @@ fn explain_expiry(problem: &mut Problem, analysis: &Analysis, findings: &Finding
     let outages = findings
         .incidents
         .iter()
-        .filter_map(|incident| incident.by_client.get(client));
+        .filter_map(|incident| incident.outage_of(client));
     let Some(longest) = outages.max_by_key(|outage| (outage.is_open(), outage.longest_outage_ms))
     else {
         return;

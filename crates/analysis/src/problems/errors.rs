@@ -1,21 +1,23 @@
-//! Errors and warnings. They are evidence for a client's worst problem, and a problem of their own
-//! only if it has no other.
+//! The errors of records and requests. They are evidence for a client's worst problem, and a problem
+//! of their own only if it has no other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use crate::apps::model::App;
 use crate::errors::{ClientError, Counted};
-use crate::explanation::model::LogLines;
-use crate::explanation::model::{Change, ChangeKind};
+use crate::explanation::model::{Change, ChangeKind, Subject};
 use crate::findings::Findings;
-use crate::incident::model::Incident;
-use chaos_common::digits::{counted, grouped};
+use chaos_kafka::wire::names::error_named;
 
 /// `problems` are ranked.
 pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     let mut by_client: BTreeMap<String, Vec<ClientError>> = BTreeMap::new();
-    for error in findings.main_error.all(&findings.apps) {
+    // A run that ends in its warm-up closes its producers at once.
+    let has_begun = findings.ended_ms.is_none_or(|ended_ms| ended_ms >= 0);
+    let mut all = findings.main_error.all(&findings.apps);
+    all.retain(|error| has_begun || error.counted != Counted::IndeterminateRecords);
+    for error in all {
         by_client
             .entry(error.client.clone())
             .or_default()
@@ -26,17 +28,20 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     }
     for app in &findings.apps {
         add_failed_requests(problems, app);
-        add_log(problems, app, Kind::LoggedErrors, &findings.incidents);
-        add_log(problems, app, Kind::Warnings, &findings.incidents);
     }
+}
+
+/// The lasting errors of clients that did not stall.
+pub(super) fn add_retried(problems: &mut Vec<Problem>, findings: &Findings) {
     for change in retried_errors(findings) {
         match change
             .client
             .as_ref()
             .and_then(|client| worst_of(problems, client, Kind::Warnings))
         {
-            Some(worst) => insert(
-                worst,
+            // A cause says more than an error that the client got over.
+            Some(worst) if worst.cause.is_some() => {}
+            Some(worst) => worst.insert(
                 OBSERVATIONS_MAX - 1,
                 vec![ProblemObservation::from_change(change)],
             ),
@@ -51,7 +56,11 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
 
 /// The client's worst problem that is worse than this kind. Errors say more about a hang or an
 /// outage than about its duplicates.
-fn worst_of<'a>(problems: &'a mut [Problem], client: &str, kind: Kind) -> Option<&'a mut Problem> {
+pub(super) fn worst_of<'a>(
+    problems: &'a mut [Problem],
+    client: &str,
+    kind: Kind,
+) -> Option<&'a mut Problem> {
     let worse = problems.iter_mut().filter(|problem| {
         problem.kind < kind && problem.kind != Kind::Deleted && problem.concerns(client)
     });
@@ -63,24 +72,23 @@ fn worst_of<'a>(problems: &'a mut [Problem], client: &str, kind: Kind) -> Option
     })
 }
 
-/// The first new observation gets this position, and the others go to the end.
-fn insert(problem: &mut Problem, position: usize, observations: Vec<ProblemObservation>) {
-    let known = problem.observations.len();
-    for observation in observations {
-        problem.add(observation);
-    }
-    if problem.observations.len() > known {
-        let first = problem.observations.remove(known);
-        problem.observations.insert(position.min(known), first);
+fn observation(error: &ClientError) -> ProblemObservation {
+    let text = match message(error) {
+        Some(_) => error.describe(),
+        None => error.what.clone(),
+    };
+    let subject = Subject::Error(error.name.clone());
+    ProblemObservation {
+        message: message(error).map(str::to_owned),
+        ..ProblemObservation::about(subject, Some(error.first_us / 1_000), text)
     }
 }
 
-fn observation(error: &ClientError) -> ProblemObservation {
-    ProblemObservation {
-        error: Some(error.name.clone()),
-        message: error.message().map(str::to_owned),
-        ..ProblemObservation::new(Some(error.first_us / 1_000), error.describe())
-    }
+/// Kafka's own text for a retriable error only says its name again.
+fn message(error: &ClientError) -> Option<&str> {
+    let code = error_named(&error.name).filter(|code| code.is_retriable());
+    let usual = code.map(|code| code.default_message().trim_end_matches('.'));
+    error.message().filter(|message| Some(*message) != usual)
 }
 
 /// The errors with which a client's records, commits or requests failed.
@@ -103,7 +111,7 @@ fn add_failures(problems: &mut Vec<Problem>, client: &str, mut errors: Vec<Clien
     // Where the effect has the count of the main error, this is what remains of its observation.
     let mut first_occurrence = observations[0].clone();
     first_occurrence.text = format!("{} first occurred", main.name);
-    if let Some(message) = main.message() {
+    if let Some(message) = message(main) {
         first_occurrence.text += &format!(", with the message \"{message}\"");
     }
 
@@ -160,7 +168,7 @@ fn add_failed_requests(problems: &mut Vec<Problem>, app: &App) {
     }
     for (effect, advice) in all {
         match worst_of(problems, name, Kind::FailedRequests) {
-            Some(worst) => insert(worst, 0, vec![ProblemObservation::new(None, effect)]),
+            Some(worst) => worst.insert(0, vec![ProblemObservation::new(None, effect)]),
             None => problems.push(Problem {
                 fixes: Vec::from_iter(advice),
                 ..Problem::of_client(Kind::FailedRequests, name, effect)
@@ -169,109 +177,16 @@ fn add_failed_requests(problems: &mut Vec<Problem>, app: &App) {
     }
 }
 
-/// `kind` selects its errors or its warnings.
-fn add_log(problems: &mut Vec<Problem>, app: &App, kind: Kind, incidents: &[Incident]) {
-    let name = &app.name;
-    let is_error = kind == Kind::LoggedErrors;
-    let mut all = Vec::from_iter(app.logged.iter().filter(|lines| lines.is_error == is_error));
-    if let Some(worst) = worst_of(problems, name, kind) {
-        let (related, unrelated): (Vec<_>, Vec<_>) = all
-            .into_iter()
-            .partition(|lines| is_during(lines, worst, incidents));
-        // A brief block has one line of the log beside what the wire shows: its first error, or
-        // else its first warning.
-        let position = match is_error {
-            true => 0,
-            false if app.logged.iter().any(|lines| lines.is_error) => usize::MAX,
-            false => OBSERVATIONS_MAX - 1,
-        };
-        insert(
-            worst,
-            position,
-            related
-                .into_iter()
-                .map(|lines| log_observation(name, lines))
-                .collect(),
-        );
-        all = unrelated;
-    }
-    if all.is_empty() {
-        return;
-    }
-    let count = all
-        .iter()
-        .fold(0_u64, |sum, lines| sum.saturating_add(lines.count));
-    let effect = format!(
-        "`{name}` logged at least {}",
-        counted(count as usize, if is_error { "error" } else { "warning" })
-    );
-    let observations = all
-        .into_iter()
-        .map(|lines| log_observation(name, lines))
-        .collect();
-    problems.push(Problem {
-        observations,
-        ..Problem::of_client(kind, name, effect)
-    });
-}
-
-fn log_observation(app: &str, lines: &LogLines) -> ProblemObservation {
-    // The lines can differ in their numbers, so the quoted one may have occurred only once.
-    let times = if lines.count > 1 {
-        format!(" at least {} lines like", grouped(lines.count))
-    } else {
-        String::new()
-    };
-    ProblemObservation::quoting(
-        Some(lines.start_ms),
-        &format!("`{app}` logged{times}"),
-        &lines.message,
-    )
-}
-
-/// Records were harmed during known incidents, and what was logged only during others says nothing
-/// about them.
-fn is_during(lines: &LogLines, problem: &Problem, incidents: &[Incident]) -> bool {
-    if problem.records.is_none() || problem.incidents.is_empty() {
-        return true;
-    }
-    incidents
-        .iter()
-        .filter(|incident| {
-            problem
-                .incidents
-                .iter()
-                .any(|share| share.incident == incident.incident)
-        })
-        .any(|incident| {
-            let later_faults = incidents
-                .iter()
-                .filter(|later| !later.steps.is_empty() && later.start_ms > incident.start_ms);
-            let until_ms = later_faults
-                .map(|later| later.start_ms)
-                .min()
-                .unwrap_or(i64::MAX);
-            // The log's times are those of whole seconds.
-            lines.start_ms < until_ms && lines.end_ms + 1_000 >= incident.start_ms
-        })
-}
-
-/// The lasting errors of clients that did not stall.
 fn retried_errors(findings: &Findings) -> Vec<&Change> {
     let mut changes = Vec::new();
     for client in findings
         .incidents
         .iter()
-        .flat_map(|incident| &incident.clients)
+        .flat_map(|incident| &incident.unstalled)
     {
-        if client.longest_outage_ms.is_none() {
-            changes.extend(
-                client
-                    .changes
-                    .iter()
-                    .find(|change| change.client.is_some() && change.kind.is_problem()),
-            );
-        }
+        let mut of_client = client.changes.iter();
+        changes
+            .extend(of_client.find(|change| change.client.is_some() && change.kind.is_problem()));
     }
     for change in &findings.other_changes {
         // An application's log has its own observations.

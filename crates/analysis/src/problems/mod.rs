@@ -8,7 +8,10 @@
 mod apps;
 mod dropped;
 mod errors;
+mod instances;
 mod lag;
+mod latency;
+mod log;
 mod model;
 mod outages;
 mod oversized;
@@ -35,7 +38,7 @@ pub const OBSERVATIONS_MAX: usize = 3;
 pub(super) fn find(findings: &Findings) -> Vec<Problem> {
     let mut problems = records::find(findings);
     for app in &findings.apps {
-        problems.extend(apps::crash(app, findings));
+        problems.extend(instances::find(app, findings));
         problems.extend(apps::bugs(app));
     }
     problems
@@ -62,10 +65,15 @@ pub(super) fn complete(
     problems.extend(apps::not_exposed(&findings.apps));
     shortfall::add(&mut problems, findings);
     lag::add(&mut problems, findings);
+    latency::add(&mut problems, analysis, findings);
     outages::add(&mut problems, findings);
     rank(&mut problems, findings);
     errors::add(&mut problems, findings);
     dropped::explain(&mut problems, analysis, findings);
+    for app in &findings.apps {
+        log::add(&mut problems, app, findings);
+    }
+    errors::add_retried(&mut problems, findings);
     for app in &findings.apps {
         records::observe_outputs(&mut problems, app, findings);
     }
@@ -80,6 +88,9 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
     let class = reason.code.class;
     if let Some(judged) = reason.problem {
         problems[judged].reasons.push(position);
+        if reason.code == APP_EXITED {
+            problems[judged].kind = Kind::Crash;
+        }
         if class == Class::NotMet || reason.code == DAMAGE_EXCEEDED {
             problems[judged].observe(None, &reason.text);
         }
@@ -104,7 +115,6 @@ fn add_reason(problems: &mut Vec<Problem>, position: usize, reason: &Reason, fin
     let kind = match class {
         Class::Aborted | Class::Interrupted => Kind::EndedEarly,
         Class::Hang => Kind::Hang,
-        Class::Damage if reason.code == APP_EXITED => Kind::Crash,
         Class::Damage | Class::NotMet | Class::NotInjected => Kind::NotMet,
         _ => Kind::Unknown,
     };

@@ -1,9 +1,11 @@
 //! A problem as a plain value. Field names and kinds are an interface: `run.json` holds them.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
 
 use crate::count::Count;
-use crate::explanation::model::{Advice, Change, ChangeKind};
+use crate::explanation::model::{Advice, Change, Observation, Subject};
 use crate::incident::model::Incident;
 use chaos_app_tracker::bug::BugKind;
 use chaos_common::digits::moment_ms;
@@ -21,6 +23,10 @@ pub enum Key {
     Records(MetricId, String),
     Flow(String, FindingKind),
     Crash(String),
+    /// The exits of an instance that are no crash.
+    Exit(String, u32),
+    /// An instance that stopped for good, while others went on.
+    LostMember(String, u32),
     Bug(String, BugKind),
     Hang(Vec<String>),
     GeneratorLate,
@@ -61,6 +67,9 @@ pub struct Problem {
     /// The length of an outage.
     #[serde(default)]
     pub duration_ms: Option<i64>,
+    /// When a stall or a stop took place.
+    #[serde(skip)]
+    pub(super) during_ms: Option<Range<i64>>,
     /// The incidents during which it happened, as far as that is known.
     #[serde(default)]
     pub incidents: Vec<IncidentShare>,
@@ -87,9 +96,8 @@ pub struct IncidentShare {
 pub struct ProblemObservation {
     pub at_ms: Option<i64>,
     pub text: String,
-    /// The name of the error that it is about.
     #[serde(skip)]
-    pub(super) error: Option<String>,
+    pub(super) subject: Subject,
     /// The message of a client or a broker that it quotes.
     #[serde(skip)]
     pub(super) message: Option<String>,
@@ -111,29 +119,48 @@ impl ProblemObservation {
         }
     }
 
-    pub(super) fn from_change(change: &Change) -> Self {
-        let error = change
-            .code
-            .clone()
-            .filter(|_| change.kind == ChangeKind::Error);
+    pub(super) fn about(subject: Subject, at_ms: Option<i64>, text: impl Into<String>) -> Self {
         Self {
-            error,
-            ..Self::new(Some(change.start_ms), &change.description)
+            subject,
+            ..Self::new(at_ms, text)
         }
     }
 
-    /// Whether it adds nothing to a known one. A log, the wire and a client's result can all show
-    /// the same error.
-    pub(super) fn repeats(&self, known: &Self) -> bool {
-        match (&self.message, &known.message) {
-            (Some(new), Some(old)) => {
-                new == old || (new.len() > DISTINCTIVE_LENGTH && old.contains(new))
-            }
-            (Some(_), None) => false,
-            (None, _) => {
-                self.text == known.text || (self.error.is_some() && self.error == known.error)
-            }
+    /// A line of the client's log.
+    pub(super) fn logged(at_ms: Option<i64>, source: &str, message: &str) -> Self {
+        Self {
+            subject: Subject::Log,
+            ..Self::quoting(at_ms, source, message)
         }
+    }
+
+    pub(super) fn from_change(change: &Change) -> Self {
+        let subject = Subject::of_change(change);
+        Self::about(subject, Some(change.start_ms), &change.description)
+    }
+
+    pub(super) fn from_observation(observation: &Observation) -> Self {
+        let subject = observation.subject.clone();
+        Self::about(subject, observation.at_ms, &observation.text)
+    }
+
+    /// Whether it adds nothing to a known one. A log, the wire and a client's result can all show
+    /// the same fact, and a problem quotes one line of a log.
+    pub(super) fn repeats(&self, known: &Self) -> bool {
+        let has_same_subject = self.subject != Subject::Other && self.subject == known.subject;
+        match self.message {
+            Some(_) => {
+                self.has_message_of(known) || (has_same_subject && known.subject == Subject::Log)
+            }
+            None => self.text == known.text || has_same_subject,
+        }
+    }
+
+    fn has_message_of(&self, known: &Self) -> bool {
+        let messages = self.message.as_ref().zip(known.message.as_ref());
+        messages.is_some_and(|(new, old)| {
+            new == old || (new.len() > DISTINCTIVE_LENGTH && old.contains(new))
+        })
     }
 }
 
@@ -146,6 +173,7 @@ impl Problem {
             records: None,
             estimated_records: None,
             duration_ms: None,
+            during_ms: None,
             incidents: Vec::new(),
             effect,
             step: None,
@@ -176,7 +204,10 @@ impl Problem {
     /// The same words without a message or a time can be about another event.
     pub(super) fn has_same_event(&self, observation: &ProblemObservation) -> bool {
         match (&observation.message, observation.at_ms) {
-            (Some(_), _) => self.knows(observation),
+            (Some(_), _) => self
+                .observations
+                .iter()
+                .any(|known| observation.has_message_of(known)),
             (None, Some(_)) => self
                 .observations
                 .iter()
@@ -191,11 +222,31 @@ impl Problem {
             .any(|known| observation.repeats(known))
     }
 
-    /// Appends an observation, unless it is empty or known.
+    /// Appends an observation, unless it is empty or known, or shows that nothing was wrong.
     pub(super) fn add(&mut self, observation: ProblemObservation) {
-        if !observation.text.is_empty() && !self.knows(&observation) {
+        if !observation.text.is_empty()
+            && observation.subject != Subject::Healthy
+            && !self.knows(&observation)
+        {
             self.observations.push(observation);
         }
+    }
+
+    /// The first new observation gets this position, and the others go to the end.
+    pub(super) fn insert(&mut self, position: usize, observations: Vec<ProblemObservation>) {
+        let known = self.observations.len();
+        for observation in observations {
+            self.add(observation);
+        }
+        if self.observations.len() > known {
+            let first = self.observations.remove(known);
+            self.observations.insert(position.min(known), first);
+        }
+    }
+
+    pub(super) fn has_subject(&self, subject: &Subject) -> bool {
+        let mut observations = self.observations.iter();
+        observations.any(|known| known.subject == *subject)
     }
 
     pub(super) fn observe(&mut self, at_ms: Option<i64>, text: impl Into<String>) {
@@ -221,7 +272,7 @@ impl Problem {
     pub(super) fn observe_step(&mut self, incident: &Incident) {
         if self.records.is_none() && self.incidents.is_empty() {
             self.incidents.push(IncidentShare {
-                incident: incident.incident,
+                incident: incident.number,
                 records: None,
             });
         }

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::model::IncidentShare;
-use super::{Kind, Problem, ProblemObservation, apps};
-use crate::explanation::model::{CauseSegment, Change, ChangeKind, cause_ms, stated_ms};
+use super::{Kind, Problem, ProblemObservation, instances};
+use crate::explanation::model::{CauseSegment, Change, ChangeKind, Subject, cause_ms, stated_ms};
 use crate::findings::{Findings, GroupFinding};
 use crate::incident::model::Incident;
+use crate::incident::outage::{ClientKind, ClientOutage};
 use chaos_causes::Cause;
 use chaos_common::digits::{listed, moment_ms, span_us};
 use chaos_common::ordering::Order;
+use chaos_recording::files::millis;
 
 /// A record waits somewhat longer than an outage lasts, while the backlog drains. A longer wait is
 /// stated by itself.
@@ -18,57 +20,47 @@ const DRAIN_MS: i64 = 2_000;
 /// The end of an outage can be this long after its last sample.
 const UNSAMPLED_MS: i64 = 2_500;
 
-/// Each incident as each affected client saw it, the longest outage first.
-fn by_client(findings: &Findings) -> Vec<(String, Incident)> {
-    let mut outages = Vec::new();
+/// An outage, and the incident that it belongs to.
+type Found<'a> = (&'a Incident, &'a ClientOutage);
+
+/// The outages of all clients: those that never ended, and then the longest first.
+fn all_outages(findings: &Findings) -> Vec<Found<'_>> {
+    let mut found = Vec::new();
     for incident in &findings.incidents {
-        for (client, seen) in &incident.by_client {
-            outages.push((
-                client.clone(),
-                Incident {
-                    incident: incident.incident,
-                    ..seen.clone()
-                },
-            ));
-        }
-        for impact in &incident.consumer_groups {
-            if !impact.is_of_app && impact.totals.longest_pause_ms > 0 {
-                outages.push((impact.name.clone(), incident.seen_by(impact)));
-            }
-        }
+        let outages = incident.outages.iter().filter(|outage| match outage.kind {
+            ClientKind::ApplicationGroup => false,
+            ClientKind::ConsumerGroup => outage.longest_outage_ms > 0,
+            _ => true,
+        });
+        found.extend(outages.map(|outage| (incident, outage)));
         // A stuck batch, or a delay without a stall.
-        if incident.by_client.is_empty() && incident.cause != Cause::None && !incident.is_of_group()
+        let overall = &incident.overall;
+        if incident.pair_outages().next().is_none()
+            && overall.cause != Cause::None
+            && !overall.is_of_group()
         {
-            outages.push((incident.group.clone().unwrap_or_default(), incident.clone()));
+            found.push((incident, overall));
         }
     }
-    outages.order_by_key(|(_, incident)| {
+    found.order_by_key(|(_, outage)| {
         (
-            !incident.is_open(),
-            -length_ms(incident),
-            -incident.longest_outage_ms,
+            !outage.is_open(),
+            -outage.length_ms(),
+            -outage.longest_outage_ms,
         )
     });
-    outages
-}
-
-/// An application's outage can span several incidents.
-fn length_ms(incident: &Incident) -> i64 {
-    match &incident.overlap {
-        Some(overlap) if incident.is_of_app => overlap.outage_ms,
-        _ => incident.longest_outage_ms,
-    }
+    found
 }
 
 /// Adds the cause of an outage and its fixes, or else what was observed.
-fn explain(problem: &mut Problem, incident: &Incident) {
-    let cause_ms = stated_ms(&incident.breakdown, &[incident.cause]);
-    let part = if cause_ms < length_ms(incident) {
+fn explain(problem: &mut Problem, (incident, outage): Found<'_>) {
+    let cause_ms = stated_ms(&outage.breakdown, &[outage.cause]);
+    let part = if cause_ms < outage.length_ms() {
         format!("for {} of it, ", moment_ms(cause_ms))
     } else {
         String::new()
     };
-    problem.cause = incident
+    problem.cause = outage
         .parts
         .cause
         .as_ref()
@@ -76,78 +68,92 @@ fn explain(problem: &mut Problem, incident: &Incident) {
     // A cause that ended before the hang did does not explain it, so its fixes would not help.
     let ended_cause = problem
         .cause
-        .take_if(|_| incident.is_open() && !has_lasted(incident));
+        .take_if(|_| outage.is_open() && !has_lasted(outage));
     if ended_cause.is_none() {
-        problem.fixes.extend(incident.advice.iter().cloned());
+        problem.fixes.extend(outage.advice.iter().cloned());
     }
 
-    if let Some(message) = &incident.parts.message {
+    let stall_us = &outage.stall_us;
+    problem.during_ms =
+        (!stall_us.is_empty()).then(|| millis(stall_us.start)..millis(stall_us.end));
+
+    let mut changes = Vec::new();
+    if problem.cause.is_none() || incident.steps.is_empty() {
+        let has_cause = problem.cause.is_some();
+        let all = outage.changes.iter();
+        changes.extend(all.filter(|change| is_informative(change, (incident, outage), has_cause)));
+    }
+    // The brokers' own words and settings say more than another view of the client's symptoms.
+    changes.order_by_key(|change| match change.kind {
+        ChangeKind::Config | ChangeKind::Logged if change.client.is_none() => 0,
+        ChangeKind::Member => 2,
+        ChangeKind::Cpu => 3,
+        _ => 1,
+    });
+    let mut changes = Vec::from_iter(changes.into_iter().map(ProblemObservation::from_change));
+    // A change has the count of what a wait state only names, and takes its place.
+    let mut observations = Vec::new();
+    for observation in &outage.parts.observations {
+        let observation = ProblemObservation::from_observation(observation);
+        match changes
+            .iter()
+            .position(|change| observation.repeats(change))
+        {
+            Some(position) => observations.push(changes.remove(position)),
+            None => observations.push(observation),
+        }
+    }
+    observations.extend(ended_cause.map(|text| ProblemObservation::new(None, text)));
+    if let Some(message) = &outage.parts.message
+        && observations
+            .iter()
+            .chain(&changes)
+            .all(|known| known.subject != Subject::FailedConnections)
+    {
         problem.add(ProblemObservation::quoting(
             None,
             "the message was",
             message,
         ));
     }
-
-    let mut changes = Vec::new();
-    if problem.cause.is_none() || incident.steps.is_empty() {
-        changes.extend(
-            incident
-                .changes
-                .iter()
-                .filter(|change| is_informative(change, incident)),
-        );
-    }
-    // The brokers' own words and settings say more than another view of the client's symptoms.
-    changes.order_by_key(|change| {
-        !(change.client.is_none() && matches!(change.kind, ChangeKind::Config | ChangeKind::Logged))
-    });
-
     // The best of each source comes first, because a brief block has room for only a few.
-    let mut changes = changes.into_iter();
-    let mut observations = incident.parts.observations.iter();
-    if let Some((at_ms, text)) = observations.next() {
-        problem.observe(*at_ms, text);
-    }
-    if let Some(change) = changes.next() {
-        problem.add(ProblemObservation::from_change(change));
-    }
-    for (at_ms, text) in observations {
-        problem.observe(*at_ms, text);
-    }
-    if let Some(text) = ended_cause {
-        problem.observe(None, text);
-    }
-    for change in changes {
-        problem.add(ProblemObservation::from_change(change));
+    let others = observations.split_off(observations.len().min(1));
+    let other_changes = changes.split_off(changes.len().min(1));
+    for observation in [observations, changes, others, other_changes].concat() {
+        problem.add(observation);
     }
 }
 
 /// That requests stopped is the stall itself, failed records are a problem of their own, and a step
-/// has its obvious effects on processes, nodes and leaders.
-fn is_informative(change: &Change, incident: &Incident) -> bool {
+/// has its obvious effects on processes, nodes and leaders. Beside a cause, only what can have set
+/// it off is of use.
+fn is_informative(change: &Change, (incident, outage): Found<'_>, has_cause: bool) -> bool {
     match change.kind {
         ChangeKind::Stopped | ChangeKind::Late | ChangeKind::RecordsFailed => false,
+        // An application's exits and its log have their own observations.
+        ChangeKind::Exited | ChangeKind::Logged if outage.is_of_app() => change.client.is_none(),
         ChangeKind::Exited | ChangeKind::Node | ChangeKind::Leader | ChangeKind::Isr => {
             incident.steps.is_empty()
         }
-        ChangeKind::Logged if incident.is_of_app => change.client.is_none(),
+        ChangeKind::Member | ChangeKind::Refetched | ChangeKind::Slowed => !has_cause,
+        // An application that hangs while the cluster works has not waited for a busy broker.
+        ChangeKind::Cpu => !(outage.is_of_app() && outage.is_open()),
         _ => true,
     }
 }
 
 /// Whether most of the cause's time is one period at the end of the outage. What ended, or came and
 /// went, does not explain a hang.
-fn has_lasted(incident: &Incident) -> bool {
-    let has_cause = |segment: &CauseSegment| segment.cause == incident.cause;
-    for period in incident
+fn has_lasted(outage: &ClientOutage) -> bool {
+    let has_cause = |segment: &CauseSegment| segment.cause == outage.cause;
+    for period in outage
         .breakdown
         .chunk_by(|segment, next| has_cause(segment) == has_cause(next))
         .rev()
     {
         let length_ms: i64 = period.iter().map(|segment| segment.duration_ms).sum();
         if has_cause(&period[0]) {
-            return 2 * length_ms > cause_ms(&incident.breakdown, incident.cause);
+            return 2 * length_ms > cause_ms(&outage.breakdown, outage.cause);
         }
         if length_ms > UNSAMPLED_MS {
             break;
@@ -158,43 +164,32 @@ fn has_lasted(incident: &Incident) -> bool {
 
 pub(super) fn describe_hang(problem: &mut Problem, findings: &Findings) {
     let app = findings.apps.iter().find(|app| problem.concerns(&app.name));
-    let longest = app.and_then(|app| {
-        Some((
-            app,
-            app.stalls().iter().max_by_key(|stall| stall.duration_ms)?,
-        ))
+    let stalls = app.into_iter().flat_map(|app| {
+        let own = app
+            .stalls()
+            .iter()
+            .filter(|stall| !app.lost_members_explain(stall));
+        own.map(move |stall| (app, stall))
     });
-    // The failure after which it gave up says most.
-    if let Some((app, stall)) = longest
-        && app.hangs_after_failure
-        && let Some(failure) = stall.evidence.first()
-    {
-        problem.observe(None, failure);
-    }
-    if let Some((_, incident)) = by_client(findings)
-        .iter()
-        .find(|(client, incident)| incident.is_open() && problem.concerns(client))
-    {
-        problem.duration_ms = Some(length_ms(incident));
+    let longest = stalls.max_by_key(|(_, stall)| stall.duration_ms);
+    let mut open = all_outages(findings).into_iter();
+    let open = open.find(|(_, outage)| outage.is_open() && problem.concerns(&outage.client));
+    if let Some((incident, outage)) = open {
+        problem.duration_ms = Some(outage.length_ms());
         problem.observe_step(incident);
-        explain(problem, incident);
     }
-    let Some((app, stall)) = longest else { return };
-    if app.logged.is_empty()
-        && let Some(message) = apps::last_message(stall.logged_error.as_ref(), &stall.last_output)
-    {
-        let position = if stall.logged_error.is_some() {
-            0
-        } else {
-            problem.observations.len()
-        };
-        problem.observations.insert(
-            position,
-            ProblemObservation::quoting(None, "its log has", &message),
-        );
+    // The errors after which an instance stopped say most.
+    if let Some((app, stop)) = longest.and_then(|(app, stall)| Some((app, app.stop_in(stall)?))) {
+        instances::explain(problem, app, stop, findings);
     }
-    for text in &stall.evidence {
-        problem.observe(None, text);
+    if problem.cause.is_some() {
+        return;
+    }
+    if let Some(found) = open {
+        explain(problem, found);
+    }
+    for (subject, text) in longest.iter().flat_map(|(_, stall)| &stall.requests) {
+        problem.add(ProblemObservation::about(subject.clone(), None, text));
     }
 }
 
@@ -204,102 +199,93 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
     let mut outages = selected(problems, findings);
     let mut added = Vec::new();
     let has_own_fix =
-        |incident: &Incident| incident.advice.iter().any(|fix| fix.mechanism.is_some());
+        |outage: &ClientOutage| outage.advice.iter().any(|fix| fix.mechanism.is_some());
     while !outages.is_empty() {
-        let (client, longest) = outages.remove(0);
-        let is_same = |other: &Incident| {
-            (other.incident, other.cause, other.is_of_app)
-                == (longest.incident, longest.cause, longest.is_of_app)
-                && !has_own_fix(&longest)
+        let (incident, longest) = outages.remove(0);
+        let is_same = |(other_incident, other): &mut Found<'_>| {
+            (other_incident.number, other.cause, other.is_of_app())
+                == (incident.number, longest.cause, longest.is_of_app())
+                && !has_own_fix(longest)
                 && !has_own_fix(other)
         };
-        let mut clients = vec![client];
-        let others = outages.extract_if(.., |(_, other)| is_same(other));
-        clients.extend(others.map(|(client, _)| client));
-        added.push(outage_problem(clients, &longest));
+        let mut clients = vec![longest.client.clone()];
+        let others = outages.extract_if(.., is_same);
+        clients.extend(others.map(|(_, other)| other.client.clone()));
+        added.push(outage_problem(clients, (incident, longest)));
     }
     add_slowest_record(&mut added, findings);
     problems.append(&mut added);
 }
 
 /// The outages that no other problem or outage stands for.
-fn selected(problems: &[Problem], findings: &Findings) -> Vec<(String, Incident)> {
-    let is_overloaded = findings.lateness.is_late();
-    let mut outages = by_client(findings);
-    let has_app_outage = outages.iter().any(|(_, incident)| incident.is_of_app);
-    // An outage that never ended is the crash or the hang itself, also in the earlier incidents
-    // that it spans.
+fn selected<'a>(problems: &[Problem], findings: &'a Findings) -> Vec<Found<'a>> {
+    let mut outages = all_outages(findings);
+    let has_app_outage = outages.iter().any(|(_, outage)| outage.is_of_app());
+    remove_stops(&mut outages, problems);
+    let mut seen = BTreeSet::new();
+    outages.retain(|(_, outage)| {
+        let cause = (!outage.is_of_app()).then_some(outage.cause);
+        let is_longest = seen.insert((&outage.client, cause));
+        let may_be_overload =
+            findings.lateness.is_late() && !outage.is_of_app() && outage.parts.cause.is_none();
+        is_longest && !may_be_overload && !(outage.kind == ClientKind::Feeder && has_app_outage)
+    });
+    // Readers wait for the same leader as the writers.
+    let of_writers = outages.iter().filter(|(_, outage)| !outage.is_of_group());
+    let of_writers = Vec::from_iter(of_writers.map(|(incident, _)| incident.number));
+    outages.retain(|(incident, outage)| {
+        outage.cause != Cause::NoReadableRecords || !of_writers.contains(&incident.number)
+    });
+    outages
+}
+
+/// An outage that never ended is the crash or the hang itself, also in the earlier incidents that
+/// it spans.
+fn remove_stops(outages: &mut Vec<Found<'_>>, problems: &[Problem]) {
     let has_stopped = |client: &str| {
         problems.iter().any(|problem| {
             matches!(problem.kind, Kind::Crash | Kind::Hang) && problem.concerns(client)
         })
     };
-    let open = Vec::from_iter(outages.extract_if(.., |(client, incident)| {
-        incident.is_open() && has_stopped(client)
+    let open = Vec::from_iter(outages.extract_if(.., |(_, outage)| {
+        outage.is_open() && has_stopped(&outage.client)
     }));
-    let mut seen = BTreeSet::new();
-    outages.retain(|(client, incident)| {
-        if incident.overlap.is_some()
-            && open
-                .iter()
-                .any(|(stopped, last)| stopped == client && last.overlap == incident.overlap)
-        {
-            return false;
-        }
-        let cause = if incident.is_of_app {
-            None
-        } else {
-            Some(incident.cause)
-        };
-        let is_longest = seen.insert((client.clone(), cause));
-        let may_be_overload =
-            is_overloaded && !incident.is_of_app && incident.parts.cause.is_none();
-        is_longest && !may_be_overload && !(incident.is_feeder && has_app_outage)
+    outages.retain(|(_, outage)| {
+        let continues_in =
+            |(_, last): &Found<'_>| last.client == outage.client && last.overlap == outage.overlap;
+        outage.overlap.is_none() || !open.iter().any(continues_in)
     });
-    // Readers wait for the same leader as the writers.
-    let of_writers = Vec::from_iter(
-        outages
-            .iter()
-            .filter(|(_, incident)| !incident.is_of_group())
-            .map(|(_, incident)| incident.incident),
-    );
-    outages.retain(|(_, incident)| {
-        incident.cause != Cause::NoReadableRecords || !of_writers.contains(&incident.incident)
-    });
-    outages
 }
 
-fn outage_problem(clients: Vec<String>, incident: &Incident) -> Problem {
-    let is_stall = incident.longest_outage_ms > 0 && !incident.is_partial;
-    let length = moment_ms(length_ms(incident));
+fn outage_problem(clients: Vec<String>, (incident, outage): Found<'_>) -> Problem {
+    let is_stall = outage.longest_outage_ms > 0 && !outage.is_partial;
+    let length = moment_ms(outage.length_ms());
     let mut effect = match &clients[..] {
-        _ if !is_stall => incident.parts.effect.clone(),
-        [_] => format!("{} {length}", incident.parts.effect),
+        _ if !is_stall => outage.parts.effect.clone(),
+        [_] => format!("{} {length}", outage.parts.effect),
         several => {
-            let noun = if incident.is_of_app {
-                "applications"
-            } else if incident.is_of_group() {
-                "consumer groups"
-            } else {
-                "producers"
+            let noun = match outage.kind {
+                ClientKind::Application => "applications",
+                ClientKind::ConsumerGroup | ClientKind::ApplicationGroup => "consumer groups",
+                ClientKind::Producers | ClientKind::Feeder => "producers",
             };
             let names = Vec::from_iter(several.iter().map(|name| format!("`{name}`")));
             format!("the {noun} {} stalled for up to {length}", listed(&names))
         }
     };
-    if is_stall && incident.is_open() {
+    if is_stall && outage.is_open() {
         effect += ", until the end";
     }
     if let Some(step) = &incident.step {
         effect += &format!(", during {step}");
     }
     let mut problem = Problem::new(Kind::Outage, clients, effect);
-    problem.duration_ms = Some(length_ms(incident)).filter(|length_ms| *length_ms > 0);
+    problem.duration_ms = Some(outage.length_ms()).filter(|length_ms| *length_ms > 0);
     problem.incidents.push(IncidentShare {
-        incident: incident.incident,
+        incident: incident.number,
         records: None,
     });
-    explain(&mut problem, incident);
+    explain(&mut problem, (incident, outage));
     problem
 }
 
@@ -329,9 +315,9 @@ fn add_slowest_record(outages: &mut Vec<Problem>, findings: &Findings) {
     for incident in findings
         .incidents
         .iter()
-        .filter(|incident| !incident.is_of_group())
+        .filter(|incident| !incident.overall.is_of_group())
     {
-        let seen = incident.by_client.get(group).unwrap_or(incident);
+        let seen = incident.outage_of(group).unwrap_or(&incident.overall);
         gap_ms = gap_ms
             .max(seen.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms))
             .max(seen.longest_outage_ms);
@@ -360,7 +346,7 @@ fn add_slowest_record(outages: &mut Vec<Problem>, findings: &Findings) {
         outage
             .incidents
             .iter()
-            .any(|share| share.incident == incident.incident)
+            .any(|share| share.incident == incident.number)
     });
     if let Some(step) = incident.and_then(|incident| incident.step.as_ref()) {
         outage.effect += &format!(", during {step}");

@@ -230,7 +230,7 @@ fn add_causes(problem: &mut Problem, mut all_damage: Vec<&Damage>, findings: &Fi
         findings
             .incidents
             .iter()
-            .find(|incident| incident.incident == number)
+            .find(|incident| incident.number == number)
     };
     if let Some(largest) = problem
         .incidents

@@ -1,6 +1,6 @@
 //! The problem of a steady writer that did not make up a stall.
 
-use super::{Kind, Problem};
+use super::{Kind, Problem, ProblemObservation};
 use crate::account::Shortfall;
 use crate::findings::Findings;
 use chaos_common::digits::{counted, grouped};
@@ -35,16 +35,14 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
         };
         let problem = &mut problems[position];
         problem.estimated_records = Some(records);
-        let stalling = findings
-            .incidents
-            .iter()
-            .filter(|incident| incident.by_client.contains_key(name));
-        if let [only] = Vec::from_iter(stalling)[..]
+        let incidents = findings.incidents.iter();
+        let stalling = incidents.filter_map(|incident| Some((incident, incident.outage_of(name)?)));
+        if let [(incident, outage)] = Vec::from_iter(stalling)[..]
             && is_about_it
         {
-            problem.observe_step(only);
-            if let Some((at_ms, text)) = only.by_client[name].parts.observations.first() {
-                problem.observe(*at_ms, text);
+            problem.observe_step(incident);
+            if let Some(first) = outage.parts.observations.first() {
+                problem.add(ProblemObservation::from_observation(first));
             }
         }
     }

@@ -5,7 +5,7 @@ use super::{Evidence, step_name};
 use crate::apps::model::{App, AppExit, OpenTransaction, Timed};
 use crate::findings::Verdict;
 use crate::problems::{Key, Problem};
-use chaos_common::digits::{counted, seconds};
+use chaos_common::digits::seconds;
 use chaos_recording::effects::CommandKind;
 use chaos_recording::event::StepOutcome;
 use chaos_recording::steps::EndCause;
@@ -89,8 +89,8 @@ pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<Strin
         )];
     }
     let is_unknown = last.what.unread.is_none()
-        && last_reader_exit(app).is_some()
-        && unread_after_exit(app).is_none();
+        && app.last_reader_exit().is_some()
+        && app.unread_after_exit().is_none();
     reason_if(
         is_unknown,
         format!(
@@ -154,9 +154,11 @@ pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {
         "the run ended while `{name}` still had time to recover, so it is unknown whether it \
          hangs; run it again"
     );
+    let mut stops = app.stops.iter();
+    let may_return = stops.any(|stop| stop.is_lost_member() && !stop.is_hang());
     if app.stalls().is_empty() {
         [
-            reason_if(app.is_undecided, text),
+            reason_if(app.is_undecided || may_return, text),
             app.unseen_recoveries.clone(),
         ]
         .concat()
@@ -241,35 +243,6 @@ pub(super) fn not_exposed(run: &Evidence<'_>) -> Option<String> {
     }
 }
 
-fn is_done(exit: &&Timed<AppExit>) -> bool {
-    exit.what.exit.is_done()
-}
-
-/// The exit of the last process, if it exited by itself with code 0.
-fn last_reader_exit(app: &App) -> Option<&Timed<AppExit>> {
-    if app.running.is_empty() {
-        app.exits.last().filter(is_done)
-    } else {
-        None
-    }
-}
-
-/// The latest known count of unread records, unless it is 0.
-fn unread_after_exit(app: &App) -> Option<u64> {
-    let exit = last_reader_exit(app)?;
-    let later = app
-        .progress
-        .iter()
-        .rev()
-        .take_while(|sample| sample.at_ms >= exit.at_ms)
-        .map(|sample| sample.what.unread);
-    std::iter::once(app.work.as_ref()?.unread)
-        .chain(later)
-        .flatten()
-        .next()
-        .filter(|unread| *unread > 0)
-}
-
 fn at(exit: &Timed<AppExit>, app: &App) -> String {
     format!(
         "at {:.1} s, {}",
@@ -319,39 +292,30 @@ fn unsupported_before(crash_ms: i64, app @ App { name, .. }: &App) -> Option<Str
         .map(|first| format!("before that, {}", first.describe(name)))
 }
 
-/// A process exited by itself with code 0: a writer after an error, or the last reader with input
-/// still unread.
-pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
-    if run.analysis.settings.may_be_job(name) || run.expects_hangs(name) {
+/// A process exited by itself with code 0, and left work undone.
+pub(super) fn exited(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let Key::Exit(name, instance) = &problem.key else {
         return Vec::new();
-    }
-    let writer = app
-        .exits
-        .iter()
-        .filter(is_done)
-        .rfind(|exit| app.given_up.contains(&exit.what.exit.instance));
-    let (exit, what) = match (last_reader_exit(app).zip(unread_after_exit(app)), writer) {
-        (Some((exit, unread)), _) => (
-            exit,
-            format!("left {} unread", counted(unread as usize, "record")),
-        ),
-        (_, Some(exit)) => (exit, "stopped writing after an error".to_owned()),
-        _ => return Vec::new(),
     };
-    let instance = exit.what.exit.instance;
+    let Some(app) = run.app(name).filter(|_| !run.expects_hangs(name)) else {
+        return Vec::new();
+    };
+    let Some((exit, what)) = app.unfinished_exit(*instance) else {
+        return Vec::new();
+    };
     // Declaring it a job would hide that it gave up.
-    let remark = match app
-        .exit_failures
-        .iter()
-        .find(|failure| (failure.at_ms, failure.what.0) == (exit.at_ms, instance))
-    {
-        Some(Timed {
-            what: (_, failure), ..
-        }) => format!(" ({failure})"),
-        None if app.given_up.contains(&instance) => String::new(),
+    let remark = match app.failure_before(exit) {
+        Some(failure) => format!(" ({failure})"),
+        None if app.given_up.contains(instance) => String::new(),
         None => " (if it may, declare `kind = \"job\"`)".to_owned(),
     };
     vec![format!("`{name}` {what}{remark}: {}", at(exit, app))]
+}
+
+/// A member stopped for good, while others went on.
+pub(super) fn lost_member(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
+    let is_hang = matches!(&problem.key, Key::LostMember(name, _) if !run.expects_hangs(name));
+    reason_if(is_hang, &problem.effect)
 }
 
 pub(super) fn rule_failed(app: &App) -> Vec<String> {

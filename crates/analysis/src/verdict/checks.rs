@@ -206,6 +206,11 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         Hang,
         Rule::AppRecovery(apps::left_transaction_open),
     ),
+    (
+        "instance_not_recovered",
+        Hang,
+        Rule::Problem(apps::lost_member),
+    ),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     (
         DRAIN_CUT_SHORT.name,
@@ -232,7 +237,11 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
         APP_CRASHED.class,
         Rule::Problem(apps::crashed),
     ),
-    (APP_EXITED.name, APP_EXITED.class, Rule::App(apps::exited)),
+    (
+        APP_EXITED.name,
+        APP_EXITED.class,
+        Rule::Problem(apps::exited),
+    ),
     (
         FLOW_BROKEN.name,
         FLOW_BROKEN.class,
@@ -400,7 +409,6 @@ pub(super) enum Rule {
     AppSetup(fn(&App) -> Vec<String>),
     /// The same, for a check that depends on the rest of the run.
     AppInRun(fn(&Evidence<'_>, &App) -> Vec<String>),
-    App(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// Part of the case of an application's hangs.
     AppRecovery(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// The `[[rule]]` tables of an application.
@@ -443,8 +451,7 @@ impl Rule {
             (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
             (Self::AppSetup(find), CheckSubject::AppSetup(app))
             | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
-            (Self::AppInRun(find), CheckSubject::AppSetup(app))
-            | (Self::App(find), CheckSubject::App(app)) => find(run, app),
+            (Self::AppInRun(find), CheckSubject::AppSetup(app)) => find(run, app),
             (Self::AppRecovery(find), CheckSubject::Producers(group, _)) => run
                 .app(&group.name)
                 .map_or(Vec::new(), |app| find(run, app)),
@@ -790,6 +797,7 @@ fn not_recovered(
             .stalls()
             .iter()
             .filter(|stall| !app.crash_explains(stall) && app.tls_failure_in(stall).is_none())
+            .filter(|stall| !app.lost_members_explain(stall))
             .map(|stall| stall.describe(app))
             .collect(),
         _ => reason_if(

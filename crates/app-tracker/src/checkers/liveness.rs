@@ -95,6 +95,7 @@ impl Tracker {
         self.liveness.awaited_until = for_work
             .or(for_restart)
             .or(for_transaction)
+            .or_else(|| super::silent_member::awaited_until(self, now, ending))
             .or_else(|| self.rules.awaited_until(now, steps, self.has_process()));
     }
 

@@ -20,6 +20,7 @@ pub(super) mod offset_jump;
 mod open_transaction;
 mod rebalance_loop;
 mod request_loop;
+pub mod silent_member;
 mod spin;
 mod stopped_in_stall;
 #[cfg(test)]

@@ -53,10 +53,10 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
             .stalls()
             .any(|stall| stall.segment.reason.cause == Cause::StaleAddress);
         let later = instance.within(second * SECOND_US, i64::MAX);
-        if later
-            .iter()
-            .any(|second| second.counts.connections > 0 || (second.is_refusing && !have_moved))
-        {
+        let has_connected = later.iter().any(|second| second.counts.connections > 0);
+        let all = instance.within(i64::MIN, i64::MAX).iter().rev();
+        let mut disconnected = all.take_while(|second| second.established == 0);
+        if has_connected || (!have_moved && disconnected.any(|second| second.is_refusing)) {
             return None;
         }
         let text = format!(

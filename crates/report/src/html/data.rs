@@ -169,17 +169,13 @@ pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
 /// Most severe first. Stuck records and stalls that no step explains are not faults and have no
 /// band.
 pub(super) fn bands(incidents: &[Incident]) -> Vec<Band> {
-    // An incident can have a row for each client.
-    let mut seen = std::collections::BTreeSet::new();
-    let all = by_severity(incidents)
+    let faults = incidents.iter().filter(|incident| incident.is_step());
+    by_severity(&Vec::from_iter(faults.map(Incident::overall_row)))
         .into_iter()
-        .filter(|incident| seen.insert(incident.incident));
-    let faults = all.filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
-    faults
-        .map(|incident| Band {
-            label: truncated(&incident.name),
-            from_ms: incident.start_ms,
-            to_ms: incident.end_ms,
+        .map(|row| Band {
+            label: truncated(&row.name),
+            from_ms: row.incident.start_ms,
+            to_ms: row.incident.end_ms,
         })
         .collect()
 }

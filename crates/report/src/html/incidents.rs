@@ -12,7 +12,7 @@ use super::table::{more, truncated};
 use crate::problem::instruction;
 use crate::problem::timed_command;
 use chaos_analysis::explanation::model::Advice;
-use chaos_analysis::incident::model::Incident;
+use chaos_analysis::incident::model::IncidentRow;
 use chaos_causes::Cause;
 use chaos_common::digits::{grouped, joined, moment_ms, span_ms};
 use chaos_common::ordering::{CollectTree, Order};
@@ -25,32 +25,35 @@ const SHOWN_MAX: usize = 100;
 
 /// All incidents, including harmless ones: those with unrecovered pairs first, then by longest
 /// outage.
-pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
-    let mut order: Vec<&Incident> = incidents.iter().collect();
-    order.order_by_key(|incident| {
+pub(super) fn by_severity<'a, 'b>(incidents: &'a [IncidentRow<'b>]) -> Vec<&'a IncidentRow<'b>> {
+    let mut order: Vec<_> = incidents.iter().collect();
+    order.order_by_key(|row| {
         Reverse((
-            incident.has_skips(),
-            incident.never_recovered > 0,
-            incident.longest_outage_ms,
-            incident.cause != Cause::None,
+            row.has_skips(),
+            row.outage.never_recovered > 0,
+            row.outage.longest_outage_ms,
+            row.outage.cause != Cause::None,
         ))
     });
     order
 }
 
 /// The incidents at these ranks of severity, in time order.
-fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
-    let mut chosen: Vec<&Incident> = by_severity(incidents)
+fn ranked<'a, 'b>(
+    incidents: &'a [IncidentRow<'b>],
+    ranks: Range<usize>,
+) -> Vec<&'a IncidentRow<'b>> {
+    let mut chosen: Vec<_> = by_severity(incidents)
         .into_iter()
         .take(ranks.end)
         .skip(ranks.start)
         .collect();
-    chosen.order_by_key(|incident| (incident.incident, incident.is_of_group()));
+    chosen.order_by_key(|row| (row.incident.number, row.outage.is_of_group()));
     chosen
 }
 
 /// The bars of the most severe incidents.
-pub(super) fn overview(incidents: &[Incident]) -> Markup {
+pub(super) fn overview(incidents: &[IncidentRow<'_>]) -> Markup {
     html! {
         @if incidents.is_empty() {
             p class="note" { "No incidents were recorded." }
@@ -67,14 +70,14 @@ pub(super) fn overview(incidents: &[Incident]) -> Markup {
 }
 
 /// The explanations of the incidents in [`overview`].
-pub(crate) fn causes(incidents: &[Incident]) -> Markup {
+pub(crate) fn causes(incidents: &[IncidentRow<'_>]) -> Markup {
     html! {
         @if !incidents.is_empty() { (explanations(&ranked(incidents, 0..FIRST_MAX))) }
     }
 }
 
 /// Bars and explanations of the incidents that [`overview`] omits.
-pub(crate) fn others(incidents: &[Incident]) -> Markup {
+pub(crate) fn others(incidents: &[IncidentRow<'_>]) -> Markup {
     let others = ranked(incidents, FIRST_MAX..SHOWN_MAX);
     html! {
         @if !others.is_empty() {
@@ -110,15 +113,15 @@ pub(super) fn advice_card(advice: &Advice) -> Markup {
 }
 
 /// A table whose bars share one scale, and its legend.
-fn bars(incidents: &[&Incident]) -> Markup {
+fn bars(incidents: &[&IncidentRow<'_>]) -> Markup {
     let scale_ms = incidents
         .iter()
-        .map(|incident| incident.longest_outage_ms)
+        .map(|row| row.outage.longest_outage_ms)
         .max()
         .unwrap_or(0);
     let causes: BTreeSet<Cause> = incidents
         .iter()
-        .flat_map(|incident| &incident.breakdown)
+        .flat_map(|row| &row.outage.breakdown)
         .map(|segment| segment.cause)
         .collect_tree();
     html! {
@@ -130,51 +133,51 @@ fn bars(incidents: &[&Incident]) -> Markup {
                 }
                 th scope="col" class="breakdown" { "Longest outage by cause" }
             } }
-            tbody { @for incident in incidents { (row(incident, scale_ms)) } }
+            tbody { @for row in incidents { (table_row(row, scale_ms)) } }
         }
         ul class="key" {
             @for cause in causes {
                 li { span class={ "cause cause-" (cause.code()) } {} (cause.label()) }
             }
             li { "a pair is one client and one partition" }
-            @if incidents.iter().any(|incident| incident.overlap.is_some()) {
+            @if incidents.iter().any(|row| row.outage.overlap.is_some()) {
                 li { "* an outage spans several incidents" }
             }
-            @if incidents.iter().any(|incident| incident.never_recovered > 0) {
+            @if incidents.iter().any(|row| row.outage.never_recovered > 0) {
                 li { "≥ some pairs never recovered" }
             }
         }
     }
 }
 
-fn row(incident: &Incident, scale_ms: i64) -> Markup {
-    let is_open = incident.never_recovered > 0;
+fn table_row(row: &IncidentRow<'_>, scale_ms: i64) -> Markup {
+    let is_open = row.outage.never_recovered > 0;
     html! {
         tr {
-            th scope="row" { a href={ "#" (anchor(incident)) } { (truncated(&incident.name)) } }
-            td class="number" { (moment_ms(incident.start_ms)) }
-            td class="number" { (incident.stalled_text()) }
+            th scope="row" { a href={ "#" (anchor(row)) } { (truncated(&row.name)) } }
+            td class="number" { (moment_ms(row.incident.start_ms)) }
+            td class="number" { (row.outage.stalled_text()) }
             td class=(if is_open { "number bad" } else { "number" }) {
-                @if incident.overlap.is_some() { "* " }
+                @if row.outage.overlap.is_some() { "* " }
                 @if is_open { "≥ " }
-                (span_ms(incident.longest_outage_ms))
+                (span_ms(row.outage.longest_outage_ms))
             }
             td class="breakdown" {
-                @if incident.longest_outage_ms > 0 { (stack(incident, scale_ms)) }
-                @else if incident.cause == Cause::None { "no outage" }
-                @else { "no outage; " (incident.cause.label()) }
+                @if row.outage.longest_outage_ms > 0 { (stack(row, scale_ms)) }
+                @else if row.outage.cause == Cause::None { "no outage" }
+                @else { "no outage; " (row.outage.cause.label()) }
             }
         }
     }
 }
 
 /// SVG positions the parts, because the page's Content-Security-Policy forbids `style` attributes.
-fn stack(incident: &Incident, scale_ms: i64) -> Markup {
+fn stack(row: &IncidentRow<'_>, scale_ms: i64) -> Markup {
     let percent = |ms: i64| {
         let hundredths = i128::from(ms) * 10_000 / i128::from(scale_ms);
         format!("{}.{:02}%", hundredths / 100, hundredths % 100)
     };
-    let parts = incident.by_cause();
+    let parts = row.outage.by_cause();
     html! {
         svg class="stack" {
             @for (at, &(cause, ms)) in parts.iter().enumerate() {
@@ -191,21 +194,21 @@ fn stack(incident: &Incident, scale_ms: i64) -> Markup {
     }
 }
 
-fn explanations(incidents: &[&Incident]) -> Markup {
+fn explanations(incidents: &[&IncidentRow<'_>]) -> Markup {
     html! {
         dl class="explanations" {
-            @for incident in incidents {
-                div id=(anchor(incident)) {
+            @for row in incidents {
+                div id=(anchor(row)) {
                     dt {
-                        (truncated(&incident.name)) " "
+                        (truncated(&row.name)) " "
                         span class="note" {
-                            "incident " (incident.incident) ", at " (moment_ms(incident.start_ms))
+                            "incident " (row.incident.number) ", at " (moment_ms(row.incident.start_ms))
                         }
                     }
                     dd {
-                        p { (with_code(&truncated(&incident.explanation))) }
-                        @if !incident.breakdown.is_empty() { p class="note" { (sum(incident)) } }
-                        @if let Some(overlap) = &incident.overlap {
+                        p { (with_code(&truncated(&row.outage.explanation))) }
+                        @if !row.outage.breakdown.is_empty() { p class="note" { (sum(row)) } }
+                        @if let Some(overlap) = &row.outage.overlap {
                             @let numbers = joined(&overlap.incidents, ", ");
                             p class="note" {
                                 "An outage of " (span_ms(overlap.outage_ms))
@@ -215,7 +218,7 @@ fn explanations(incidents: &[&Incident]) -> Markup {
                                 @else { " began in the warm-up." }
                             }
                         }
-                        (changes(incident))
+                        (changes(row))
                     }
                 }
             }
@@ -224,10 +227,10 @@ fn explanations(incidents: &[&Incident]) -> Markup {
 }
 
 /// Without a stall, they explain nothing, so they start collapsed.
-fn changes(incident: &Incident) -> Markup {
+fn changes(row: &IncidentRow<'_>) -> Markup {
     let list = html! {
         ul {
-            @for change in &incident.changes {
+            @for change in &row.outage.changes {
                 li {
                     span class="note" { (change.time()) }
                     " " (with_code(&truncated(&change.description)))
@@ -236,8 +239,8 @@ fn changes(incident: &Incident) -> Markup {
         }
     };
     html! {
-        @if !incident.changes.is_empty() {
-            @if incident.longest_outage_ms > 0 {
+        @if !row.outage.changes.is_empty() {
+            @if row.outage.longest_outage_ms > 0 {
                 div class="changes" { h3 { "What changed" } (list) }
             }
             @else { details class="changes" { summary { "What changed" } (list) } }
@@ -246,9 +249,9 @@ fn changes(incident: &Incident) -> Markup {
 }
 
 /// The breakdown as text, since a narrow part of a bar has no room for its label.
-fn sum(incident: &Incident) -> String {
+fn sum(row: &IncidentRow<'_>) -> String {
     joined(
-        incident
+        row.outage
             .by_cause()
             .into_iter()
             .map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms))),
@@ -258,14 +261,15 @@ fn sum(incident: &Incident) -> String {
 
 /// An incident has a row for the producers, and for each application and consumer group that it
 /// affected.
-fn anchor(incident: &Incident) -> String {
-    let group = incident
+fn anchor(row: &IncidentRow<'_>) -> String {
+    let group = row
+        .outage
         .group
         .as_ref()
-        .filter(|_| incident.is_of_group() || incident.is_of_app);
+        .filter(|_| row.outage.is_of_group() || row.outage.is_of_app());
     format!(
         "incident-{}{}",
-        incident.incident,
+        row.incident.number,
         group.map(|group| format!("-{group}")).unwrap_or_default()
     )
 }

@@ -41,7 +41,6 @@ use self::frame::{HtmlPage, document};
 use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
 use crate::headline::Headline;
 use chaos_analysis::findings::Findings;
-use chaos_analysis::incident::model::Incident;
 use chaos_analysis::series::charts::SeriesFinding;
 use chaos_recording::error_sums::ErrorLedger;
 use chaos_recording::event::RunStarted;
@@ -65,7 +64,7 @@ pub(crate) struct Content<'a> {
 /// The whole page.
 pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
-    let rows = Vec::from_iter(findings.incidents.iter().flat_map(Incident::rows));
+    let rows = findings.incident_rows();
     let input = Input {
         content,
         problems: &findings.problems,

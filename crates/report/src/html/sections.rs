@@ -14,7 +14,7 @@ use crate::sections::{SECTIONS, Section};
 use crate::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::findings::Findings;
-use chaos_analysis::incident::model::Incident;
+use chaos_analysis::incident::model::IncidentRow;
 use chaos_analysis::problems::Problem;
 use chaos_common::digits::{grouped, moment_ms};
 use chaos_common::ordering::Order;
@@ -55,7 +55,7 @@ pub(crate) struct Input<'a> {
     pub(crate) problems: &'a [Problem],
     pub(crate) headline: &'a Headline,
     /// With a row for each affected group.
-    pub(crate) incidents: &'a [Incident],
+    pub(crate) incidents: &'a [IncidentRow<'a>],
 }
 
 pub(super) fn chapters(

@@ -41,7 +41,7 @@ impl Problems {
 
 fn kinds(symptom: SymptomKind) -> &'static [Kind] {
     match symptom {
-        SymptomKind::CrashLoop | SymptomKind::Crash => &[Kind::Crash],
+        SymptomKind::CrashLoop | SymptomKind::Crash => &[Kind::Crash, Kind::Exit],
         SymptomKind::Hang => &[Kind::Hang],
         SymptomKind::Loss | SymptomKind::Skipped => &[Kind::Lost],
         SymptomKind::BrokenGuarantee => {

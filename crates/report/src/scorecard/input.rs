@@ -10,7 +10,7 @@ use chaos_analysis::account::Account;
 use chaos_analysis::apps::exposure::Exposure;
 use chaos_analysis::count::Count;
 use chaos_analysis::findings::{CheckFinding, Verdict};
-use chaos_analysis::incident::model::WholeOutages;
+use chaos_analysis::incident::outage::WholeOutages;
 use chaos_analysis::labels::Labelled;
 use chaos_analysis::problems::{Kind, Problem};
 use chaos_analysis::summary::saturation;

@@ -438,7 +438,7 @@ pub(crate) fn tables(findings: &Findings) -> [(&'static str, Titled); 6] {
             let incident = findings
                 .incidents
                 .iter()
-                .find(|incident| incident.incident == impact.incident)
+                .find(|incident| incident.number == impact.incident)
                 .map_or("", |incident| &incident.name);
             let cause = if impact.is_active || impact.stalled_pairs > 0 {
                 impact.cause.label()

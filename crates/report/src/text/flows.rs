@@ -51,7 +51,7 @@ fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
     let incident = findings
         .incidents
         .iter()
-        .find(|incident| Some(incident.incident) == finding.incident);
+        .find(|incident| Some(incident.number) == finding.incident);
     let without = if finding.is_at_final_stop {
         "the final stop"
     } else if finding.records.first_ms.is_none() {
@@ -61,7 +61,7 @@ fn incident(finding: &AttributedFinding, findings: &Findings) -> String {
     };
     incident.map_or_else(
         || without.to_owned(),
-        |incident| format!("{} {}", incident.incident, incident.name),
+        |incident| format!("{} {}", incident.number, incident.name),
     )
 }
 

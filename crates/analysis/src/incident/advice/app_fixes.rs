@@ -4,8 +4,7 @@ use super::libraries::Library;
 use super::mechanisms::ClientCause;
 use crate::apps::model::App;
 use crate::explanation::model::{Advice, Mechanism};
-
-const TABLE: &str = "docs/client-settings.md has the setting for eight libraries.";
+use chaos_recording::apps::ClientWork;
 
 /// What holds for a mechanism in every library.
 struct Words {
@@ -56,6 +55,10 @@ fn words(cause: &ClientCause) -> Words {
             "Commit only after every output has been acknowledged.".to_owned(),
             "A crash then repeats records instead of losing them.",
         ),
+        Mechanism::ErrorHandling => (
+            "Catch that error, and poll or send again, or start a new client.".to_owned(),
+            "If your library gave up by itself, try its current version.",
+        ),
     };
     Words { change, trade_off }
 }
@@ -72,6 +75,21 @@ fn idea(mechanism: Mechanism) -> &'static str {
         Mechanism::RequestTimeout => "request timeout",
         Mechanism::BootstrapServers => "bootstrap servers",
         Mechanism::CommitOrder => "commits",
+        Mechanism::ErrorHandling => "error handling",
+    }
+}
+
+/// The kind of client whose settings stop the mechanism. `None`: it can be any.
+fn work(mechanism: Mechanism) -> Option<ClientWork> {
+    match mechanism {
+        Mechanism::Retries
+        | Mechanism::Acks
+        | Mechanism::Idempotence
+        | Mechanism::RequestTimeout => Some(ClientWork::Writes),
+        Mechanism::MetadataRefresh | Mechanism::OffsetReset | Mechanism::SessionTimeout => {
+            Some(ClientWork::Reads)
+        }
+        Mechanism::BootstrapServers | Mechanism::CommitOrder | Mechanism::ErrorHandling => None,
     }
 }
 
@@ -83,7 +101,7 @@ pub(crate) fn fix_for(app: &App, cause: &ClientCause) -> Option<Advice> {
         mechanism: Some(mechanism),
         setting: idea(mechanism).to_owned(),
         value: cause.present(),
-        change: format!("{} {TABLE}", words.change),
+        change: words.change,
         trade_off: words.trade_off.to_owned(),
         ..Advice::default()
     };
@@ -93,10 +111,11 @@ pub(crate) fn fix_for(app: &App, cause: &ClientCause) -> Option<Advice> {
                              seeks to the end itself, remove that.";
     }
 
-    let Some(library) = Library::of_app(app) else {
+    let library = Library::of_app(app, work(mechanism));
+    let Some((library, library_fix)) = library.and_then(|library| library.fix_in(app, mechanism))
+    else {
         return Some(advice);
     };
-    let library_fix = library.fix(mechanism)?;
     if library_fix.no_fix.is_some() {
         return None;
     }
@@ -111,7 +130,7 @@ pub(crate) fn fix_for(app: &App, cause: &ClientCause) -> Option<Advice> {
         place: Some(library_fix.place.clone()),
         lines: library_fix.lines(cause.advised_ms()),
         removed: library_fix.removed(),
-        change: library_fix.words.clone().unwrap_or_default(),
+        change: library_fix.words_for(app),
         ..advice
     })
 }

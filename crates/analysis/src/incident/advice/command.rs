@@ -1,6 +1,7 @@
 //! A change to the plan, and the `chaos compare` command that measures it.
 
 use std::fmt::Display;
+use std::path::Path;
 use std::time::Duration;
 
 use crate::compare::pace::Pace;
@@ -120,6 +121,48 @@ fn comparison(settings: &Settings, changes: &[VariedKey]) -> Option<(String, Dur
     let pace = Pace::new(!changes_cluster && plan.cluster.is_reusable());
     let load = plan.timeline().end_at.expected;
     Some((command, pace.expects([load; 2], plan.existing.is_none())))
+}
+
+/// The arguments that run a plan again, with the options of its command line.
+#[derive(Clone, Debug)]
+pub struct Repetition {
+    plan: String,
+    options: String,
+}
+
+impl Repetition {
+    /// `None` if no command can repeat the run.
+    pub(crate) fn of_run(settings: &Settings) -> Option<Self> {
+        let plan = settings.plan.as_ref()?;
+        if plan.watch.is_some() || origin(plan) == Origin::Trial {
+            return None;
+        }
+        let overrides = overrides(settings, &plan.source.text, &[]);
+        Some(Self {
+            plan: shell_quote(&plan.source.path),
+            options: overrides + &additions(settings, plan),
+        })
+    }
+
+    /// The stored plan of a suite has everything but the permission to run programs.
+    pub fn of_suite(plan: &Path) -> Self {
+        Self {
+            plan: shell_quote(&plan.display().to_string()),
+            options: " --allow-exec".to_owned(),
+        }
+    }
+
+    /// The two lines that run the changed program, and compare that with the results in `folder`.
+    pub fn commands(&self, folder: &Path) -> String {
+        let before = folder.components().as_path().display().to_string();
+        let after = match folder.file_name() {
+            Some(_) => format!("{before}-fixed"),
+            None => "fixed".to_owned(),
+        };
+        let [before, after] = [before, after].map(|path| shell_quote(&path));
+        let Self { plan, options } = self;
+        format!("chaos run {plan} --out {after}{options}\nchaos compare {before} {after}")
+    }
 }
 
 /// The options that repeat each `--set` of the run, except for the paths that are varied.

@@ -9,8 +9,9 @@ use serde::{Deserialize, Deserializer};
 
 use crate::apps::model::App;
 use crate::explanation::model::Mechanism;
+use chaos_common::digits::joined;
 use chaos_model::EngineKind;
-use chaos_recording::apps::Client;
+use chaos_recording::apps::{Client, ClientWork};
 
 /// The backoff that the table's lines set beside a number of attempts.
 const BACKOFF_MS: i64 = 500;
@@ -36,6 +37,10 @@ pub(super) struct Library {
     /// Its groups learn nothing from the Metadata requests of its other connections.
     #[serde(default)]
     pub(super) only_watch_finds_partitions: bool,
+    /// For a framework: the library that it is built on, and a line that only it prints.
+    based_on: Option<String>,
+    #[serde(default, deserialize_with = "pattern")]
+    output: Option<Regex>,
     fixes: BTreeMap<Mechanism, LibraryFix>,
 }
 
@@ -47,16 +52,29 @@ pub(super) struct LibraryFix {
     #[serde(default)]
     settings: Vec<Setting>,
     /// What to do beside the settings.
-    pub(super) words: Option<String>,
+    words: Option<String>,
+    /// What a binding or a framework needs beside that.
+    remark: Option<Remark>,
     /// Why nothing is advised.
     pub(super) no_fix: Option<String>,
     #[serde(default)]
     least_ms: i64,
     /// The first version of the library that has these settings.
     since: Option<Vec<u32>>,
+    /// What older versions do. Only the manual has it.
+    #[serde(rename = "older")]
+    _older: Option<String>,
     /// Whether the settings also apply to a consumer without a group.
     #[serde(default)]
     pub(super) applies_without_group: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+struct Remark {
+    /// Only a client with this name in ApiVersions can need it.
+    software: String,
+    text: String,
 }
 
 #[derive(Debug, Deserialize)]
@@ -83,14 +101,51 @@ impl Library {
         LIBRARIES.iter().find(|library| library.name == name)
     }
 
-    /// `None` unless its requests identify exactly one.
-    pub(super) fn of_app(app: &App) -> Option<&'static Self> {
-        let assignor = app.group().and_then(|group| group.assignor.as_ref());
-        let mut found = LIBRARIES.iter().filter(|library| {
-            app.clients.iter().any(|client| library.is_of(client))
-                || (assignor.is_some() && library.assignor.as_ref() == assignor)
+    /// The library of the clients that do this work, or of all. `None` unless the requests of each
+    /// of them identify the same one.
+    pub(super) fn of_app(app: &App, work: Option<ClientWork>) -> Option<&'static Self> {
+        let working = app.client_work.iter();
+        let working = working.filter(|(done, _)| work.is_none_or(|wanted| wanted == *done));
+        let mut libraries = Vec::new();
+        for (done, client) in working {
+            let assignor = app.group().and_then(|group| group.assignor.as_ref());
+            // KafkaJS has one client ID for its consumers and producers.
+            let reads = app
+                .client_work
+                .contains(&(ClientWork::Reads, client.clone()));
+            let has_assignor = |library: &Self| {
+                (*done == ClientWork::Reads || reads)
+                    && assignor.is_some()
+                    && library.assignor.as_ref() == assignor
+            };
+            let mut all = LIBRARIES.iter();
+            libraries.push(all.find(|library| library.is_of(client) || has_assignor(library))?);
+        }
+        // A run without a history does not say which client does what.
+        if app.client_work.is_empty() {
+            let is_used = |library: &&Self| app.clients.iter().any(|client| library.is_of(client));
+            libraries.extend(LIBRARIES.iter().filter(is_used));
+        }
+        let first = *libraries.first()?;
+        let is_only = libraries.iter().all(|library| library.name == first.name);
+        is_only.then_some(first)
+    }
+
+    /// The fix in the framework that the application has built on this library, or else in the
+    /// library itself.
+    pub(super) fn fix_in(
+        &'static self,
+        app: &App,
+        mechanism: Mechanism,
+    ) -> Option<(&'static Self, &'static LibraryFix)> {
+        let framework = LIBRARIES.iter().find(|framework| {
+            let is_printed =
+                |output: &Regex| app.lives.last_lines().any(|line| output.is_match(line));
+            framework.based_on.as_ref() == Some(&self.name)
+                && framework.output.as_ref().is_some_and(is_printed)
         });
-        found.next().filter(|_| found.next().is_none())
+        let library = framework.unwrap_or(self);
+        Some((library, library.fix(mechanism)?))
     }
 
     fn is_of(&self, client: &Client) -> bool {
@@ -125,10 +180,21 @@ impl LibraryFix {
             .filter_map(|client| client.version.as_ref());
         versions.any(|version| {
             let numbers = version
+                .trim_start_matches('v')
                 .split('.')
                 .map_while(|part| part.parse::<u32>().ok());
             numbers.ge(since.iter().copied())
         })
+    }
+
+    pub(super) fn words_for(&self, app: &App) -> String {
+        let applies = |remark: &&Remark| {
+            let mut clients = app.clients.iter();
+            clients.any(|client| client.software.as_ref() == Some(&remark.software))
+        };
+        let remark = self.remark.as_ref().filter(applies);
+        let sentences = self.words.iter().chain(remark.map(|remark| &remark.text));
+        joined(sentences, " ")
     }
 
     /// The text to type, with this time.
@@ -176,7 +242,7 @@ mod tests {
     }
 
     fn identified(clients: &[(Option<&str>, &str, &str)]) -> Option<&'static str> {
-        Some(&Library::of_app(&app(clients))?.name)
+        Some(&Library::of_app(&app(clients), None)?.name)
     }
 
     #[test]
@@ -193,18 +259,37 @@ mod tests {
     fn a_version_without_a_setting_does_not_get_its_name() {
         let fits = |client| {
             let app = app(&[client]);
-            let library = Library::of_app(&app).unwrap();
+            let library = Library::of_app(&app, None).unwrap();
             library.fix(Mechanism::Retries).unwrap().fits(&app)
         };
         assert!(fits((Some("kafka-python"), "2.2.15", "")));
         assert!(!fits((Some("kafka-python"), "2.1.5", "")));
         assert!(!fits((None, "", "kafka-python-producer-1")));
+        assert!(fits((Some("kgo"), "v1.21.0", "")));
+        assert!(!fits((Some("kgo"), "v1.20.7", "")));
+    }
+
+    #[test]
+    fn each_kind_of_client_has_its_own_library() {
+        let clients = [(Some("librdkafka"), "2.6.0", "p"), (None, "", "billing")];
+        let mut app = app(&clients);
+        for client in app.clients.clone() {
+            let work = if client.software.is_some() {
+                ClientWork::Writes
+            } else {
+                ClientWork::Reads
+            };
+            app.client_work.insert((work, client));
+        }
+        let names = [Some(ClientWork::Writes), Some(ClientWork::Reads), None]
+            .map(|work| Some(Library::of_app(&app, work)?.name.as_str()));
+        assert_eq!(names, [Some("librdkafka"), None, None]);
     }
 
     /// `tests/it/histories/settings.rs` checks that the recorded lines are still the printed ones.
     #[test]
     fn every_setting_with_advice_has_passed_its_experiment() {
-        assert_eq!(LIBRARIES.len(), 8);
+        assert_eq!(LIBRARIES.len(), 9);
         for library in LIBRARIES.iter() {
             assert_eq!(library.fixes.len(), 9, "{}", library.name);
             for (mechanism, library_fix) in &library.fixes {

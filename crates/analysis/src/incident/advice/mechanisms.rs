@@ -6,9 +6,11 @@ use std::ops::Range;
 use super::libraries::Library;
 use super::{Case, Proven};
 use crate::apps::model::App;
+use crate::apps::stops::InstanceStop;
 use crate::explanation::model::Mechanism;
 use crate::incident::damage::model::DamageCause;
 use crate::incident::model::Incident;
+use crate::incident::outage::ClientOutage;
 use crate::settings::MIN_SESSION_TIMEOUT;
 use chaos_causes::Cause;
 use chaos_causes::Why;
@@ -17,7 +19,7 @@ use chaos_common::digits::moment_ms;
 use chaos_common::ids::GroupProtocol;
 use chaos_kafka::wire::error::ErrorCode;
 use chaos_kafka::wire::names::error_named;
-use chaos_recording::apps::SkipReason;
+use chaos_recording::apps::{ClientWork, SkipReason};
 
 /// The causes of an outage that a producer outlasts by retrying. Failing connections are not among
 /// them: a batch that is too large can be their cause.
@@ -126,6 +128,13 @@ impl ClientCause {
             .then(|| Self::new(Mechanism::Retries, retry_ms(app.longest_outage_ms)))
     }
 
+    /// An instance stopped after an error, and did not try again. With the second in which the
+    /// cluster served such a request again.
+    pub(crate) fn from_stop(stop: &InstanceStop) -> Option<(i64, Self)> {
+        let second = stop.failure.as_ref()?.served_second?;
+        Some((second, Self::new(Mechanism::ErrorHandling, 0)))
+    }
+
     fn from_acks(app: &App) -> Option<Self> {
         app.acks.contains(&1).then(|| Self {
             present: Some("1".to_owned()),
@@ -152,7 +161,9 @@ impl ClientCause {
         let late_ms = case.during_us.start / 1_000 + REFRESH_MS + DISCOVERY_MS;
         let has_waited_for_refresh = if case.has_resumed {
             responses.any(|seen| (late_ms..=case.during_us.end / 1_000).contains(&seen.at_ms))
-        } else if Library::of_app(app).is_some_and(|library| library.only_watch_finds_partitions) {
+        } else if Library::of_app(app, Some(ClientWork::Reads))
+            .is_some_and(|library| library.only_watch_finds_partitions)
+        {
             let refreshing = app.seconds.iter().filter(|second| {
                 second.counts.metadata_requests > 0
                     && case.during_us.contains(&(second.second * SECOND_US))
@@ -194,7 +205,7 @@ impl ClientCause {
 }
 
 /// Whether an outage has ended, and a producer could have outlasted it by retrying.
-pub(crate) fn is_failover(outage: &Incident) -> bool {
+pub(crate) fn is_failover(outage: &ClientOutage) -> bool {
     let mut causes = outage.breakdown.iter().map(|part| part.cause);
     !outage.is_open() && causes.any(|cause| TEMPORARY_CAUSES.contains(&cause))
 }
@@ -206,9 +217,9 @@ fn failovers(app: &App, incidents: &[Incident]) -> Option<Vec<Range<i64>>> {
     let mut rejections = app.rejected_records.iter();
     let outages = incidents
         .iter()
-        .filter_map(|incident| incident.by_client.get(&app.name));
+        .filter_map(|incident| incident.outage_of(&app.name));
     if !rejections.all(|rejected| is_retriable(&rejected.error))
-        || outages.clone().any(Incident::is_open)
+        || outages.clone().any(ClientOutage::is_open)
         || !app.transactional_ids.is_empty()
     {
         return None;
@@ -266,7 +277,8 @@ mod tests {
 
     /// `billing` stalled from 8 to 20 s.
     fn outage(cause: Cause) -> [Incident; 1] {
-        let seen = Incident {
+        let seen = ClientOutage {
+            client: "billing".to_owned(),
             stall_us: 8 * SECOND_US..20 * SECOND_US,
             breakdown: vec![CauseSegment {
                 cause,
@@ -275,10 +287,10 @@ mod tests {
                 start_ms: 8_000,
                 duration_ms: 12_000,
             }],
-            ..Incident::default()
+            ..ClientOutage::default()
         };
         [Incident {
-            by_client: [("billing".to_owned(), seen)].into(),
+            outages: vec![seen],
             ..Incident::default()
         }]
     }
@@ -293,6 +305,7 @@ mod tests {
                 end_ms: start_ms + 5_000,
                 message: "could not publish".to_owned(),
                 is_error: true,
+                kinds: Vec::new(),
             }],
             ..App::default()
         }

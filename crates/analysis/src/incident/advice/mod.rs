@@ -13,6 +13,7 @@ mod rules;
 use std::ops::Range;
 
 pub(crate) use self::app_fixes::fix_for;
+pub use self::command::Repetition;
 pub(crate) use self::command::{Trial, VariedKey, change, entry, planned, topic_path};
 use self::libraries::Library;
 pub(crate) use self::mechanisms::{ClientCause, is_about, is_failover};
@@ -155,7 +156,7 @@ impl<'a> Case<'a> {
     fn uses(&self, engine: EngineKind) -> bool {
         match self.app() {
             Some(app) => {
-                let library = Library::of_app(app).map(|library| &library.name);
+                let library = Library::of_app(app, None).map(|library| &library.name);
                 engine == EngineKind::Librdkafka && library.is_some_and(|name| name == "librdkafka")
             }
             None => self.engine() == Some(engine),

@@ -47,6 +47,8 @@ struct DamageFinding {
     incidents: Vec<u32>,
     /// The plan itself has deleted the records.
     is_planned: bool,
+    /// The records were lost after only their leader had acknowledged them.
+    had_one_replica: bool,
 }
 
 impl DamageFinding {
@@ -61,6 +63,7 @@ impl DamageFinding {
             partition: None,
             incidents: Vec::new(),
             is_planned: false,
+            had_one_replica: false,
         }
     }
 }
@@ -106,9 +109,8 @@ pub(crate) fn find_all(
 impl DamageBuilder<'_> {
     /// The last incident with a step that began by this time.
     fn incident_at(&self, at_ms: i64) -> Option<&Incident> {
-        self.incidents.iter().rfind(|incident| {
-            !incident.steps.is_empty() && !incident.is_partial && incident.start_ms <= at_ms
-        })
+        let mut incidents = self.incidents.iter();
+        incidents.rfind(|incident| incident.is_step() && incident.start_ms <= at_ms)
     }
 
     /// One finding per group and cause, with the partition and reason of its largest part.
@@ -152,7 +154,7 @@ impl DamageBuilder<'_> {
     /// their stalls are used instead.
     fn retrying(&self, group: &str) -> Vec<u32> {
         let during = |(at_ms, weight): (i64, u64)| {
-            Some((self.incident_at(at_ms + IN_FLIGHT_MS)?.incident, weight))
+            Some((self.incident_at(at_ms + IN_FLIGHT_MS)?.number, weight))
         };
         let retried = ranked(self.analysis.audit.retries_of(group).filter_map(during));
         if !retried.is_empty() {
@@ -199,14 +201,9 @@ impl DamageBuilder<'_> {
 
     fn skipping(&self, group: &str) -> Vec<u32> {
         let skipped = |incident: &Incident| {
-            let impact = incident
-                .consumer_groups
-                .iter()
-                .find(|impact| impact.name == group)?;
-            Some((
-                incident.incident,
-                impact.totals.skipped.filter(|count| *count > 0)?,
-            ))
+            let mut outages = incident.group_outages();
+            let skipped = outages.find(|outage| outage.client == group)?.skipped()?;
+            (skipped > 0).then_some((incident.number, skipped))
         };
         ranked(self.incidents.iter().filter_map(skipped))
     }
@@ -267,7 +264,7 @@ impl DamageBuilder<'_> {
             let incident = skipped_ms.and_then(|at_ms| self.incident_at(at_ms));
             skips
                 .incidents
-                .extend(incident.map(|incident| incident.incident));
+                .extend(incident.map(|incident| incident.number));
         }
         vec![
             dropped,
@@ -312,10 +309,14 @@ impl DamageBuilder<'_> {
     fn complete(&self, finding: DamageFinding, flow: Option<String>) -> Damage {
         let cause = finding.proof.cause();
         let why = finding.proof.why().to_owned();
+        let mut proofs = vec![Proven::Damage(cause)];
+        if finding.had_one_replica {
+            proofs.push(Proven::Damage(DamageCause::AcksBeforeReplication));
+        }
         let case = Case::new(
             self.analysis,
             finding.group.as_deref().unwrap_or_default(),
-            vec![Proven::Damage(cause)],
+            proofs,
         );
         let advice = Case {
             partition: finding.partition.clone(),
@@ -352,7 +353,7 @@ impl DamageBuilder<'_> {
         if let Some(first) = self
             .incidents
             .iter()
-            .find(|incident| Some(&incident.incident) == incidents.first())
+            .find(|incident| Some(&incident.number) == incidents.first())
         {
             let others = if incidents.len() > 1 {
                 format!(" and {}", counted(incidents.len() - 1, "other"))
@@ -361,7 +362,7 @@ impl DamageBuilder<'_> {
             };
             explanation += &format!(
                 " That was during incident {} ({}){others}.",
-                first.incident, first.name
+                first.number, first.name
             );
         }
         let is_expected = self

@@ -78,3 +78,13 @@ impl Entries {
         Some(line)
     }
 }
+
+/// Spring Boot's default: `TIME LEVEL PID --- [application] [thread] logger : message`. The time can
+/// be missing. Returns the name of the level, and the message.
+pub(super) fn spring(line: &str) -> Option<(&str, &str)> {
+    let (header, rest) = line.split_once(" --- [")?;
+    let mut words = header.split_whitespace().rev();
+    words.next()?.parse::<u32>().ok()?;
+    let (_, message) = rest.split_once(" : ")?;
+    Some((words.next()?, message))
+}

@@ -41,7 +41,11 @@ pub fn warning(line: &str) -> Option<String> {
     let end = (0..=TEXT_BYTES_MAX.min(line.len()))
         .rfind(|end| line.is_char_boundary(*end))
         .unwrap_or(0);
-    is_problem(&line[..end]).then(|| without_header(&line[..end]).to_owned())
+    let line = &line[..end];
+    is_problem(line).then(|| match headers::spring(line) {
+        Some((level, message)) => format!("{level} {message}"),
+        None => without_header(line).to_owned(),
+    })
 }
 
 /// The level and the message alone, if the line has a format that separates them from the rest.
@@ -86,7 +90,11 @@ pub fn message(line: &str) -> String {
     {
         return message.trim_end().to_owned();
     }
-    let mut rest = from_level(line).unwrap_or(line).trim();
+    let mut rest = match headers::spring(line) {
+        Some((_, message)) => message,
+        None => from_level(line).unwrap_or(line),
+    }
+    .trim();
     // Python's default format is `LEVEL:logger:message`.
     if let Some((_, after)) = rest
         .split_once(':')

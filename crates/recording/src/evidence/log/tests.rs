@@ -190,3 +190,14 @@ fn a_quotation_has_only_the_message() {
         );
     }
 }
+
+#[test]
+fn a_line_of_spring_boot_loses_its_process_thread_and_logger() {
+    let header = "WARN 18590 --- [billing] [ntainer#0-0-C-1] o.a.k.c.Sender  : ";
+    let line = format!("2027-01-08T15:35:13.175Z  {header}[Producer clientId=p] Got error");
+    let stored = warning(&line).unwrap();
+    assert_eq!(stored, "WARN [Producer clientId=p] Got error");
+    for text in [&line, &stored, &format!("{header}Got error")] {
+        assert_eq!(message(text), "Got error");
+    }
+}

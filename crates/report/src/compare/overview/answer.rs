@@ -7,6 +7,7 @@ use chaos_analysis::compare::results::ComparisonFindings;
 use chaos_analysis::compare::text::list_names;
 use chaos_analysis::count::Count;
 use chaos_analysis::findings::Verdict;
+use chaos_analysis::problems::Kind;
 use chaos_common::digits::{counted, joined, listed, moment_ms};
 
 /// More variants share two clauses: one for those with the harm, and one for the others.
@@ -58,6 +59,11 @@ pub(super) fn describe_harm(
 
 /// `` with `latest`, `billing` skipped 95 records; with `earliest`, it skipped none ``
 fn harm_by_variant(finding: &HarmFinding, titles: &[String]) -> String {
+    if finding.kind == Kind::NotMet
+        && let Some(text) = unmet_by_variant(finding, titles)
+    {
+        return text;
+    }
     if let [only] = finding.variants[..] {
         return harm::clause(finding, only, true);
     }
@@ -92,6 +98,28 @@ fn harm_by_variant(finding: &HarmFinding, titles: &[String]) -> String {
         ""
     };
     format!("{start}{}", joined(clauses, "; "))
+}
+
+/// A count of failed checks says nothing, so the first variant that had one states it. `None` if
+/// its text is unknown.
+fn unmet_by_variant(finding: &HarmFinding, titles: &[String]) -> Option<String> {
+    let mut effects = finding.effects.iter().enumerate();
+    let (first, effect) = effects.find_map(|(at, effect)| Some((at, effect.as_ref()?)))?;
+    if titles.len() == 1 {
+        return Some(effect.clone());
+    }
+    let mut clauses = vec![format!("with `{}`, {effect}", titles[first])];
+    for (has_failed, what) in [(true, "a check failed too"), (false, "every check was met")] {
+        let others = finding.variants.iter().zip(titles).enumerate();
+        let others = others.filter(|(at, (harm, _))| {
+            *at != first && harm.runs > 0 && (harm.max > 0) == has_failed
+        });
+        let names = Vec::from_iter(others.map(|(_, (_, title))| format!("`{title}`")));
+        if !names.is_empty() {
+            clauses.push(format!("with {}, {what}", list_names(&names)));
+        }
+    }
+    Some(clauses.join("; "))
 }
 
 /// Which variants passed.

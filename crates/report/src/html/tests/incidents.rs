@@ -11,7 +11,7 @@ use chaos_recording::sample::scenarios::killed;
 /// Numbered copies, each with a longer outage than the one before.
 pub(super) fn copies(incident: &Incident, count: u32) -> Vec<Incident> {
     let copy = |number| Incident {
-        incident: number,
+        number,
         longest_outage_ms: 20_000 * i64::from(number),
         ..incident.clone()
     };
@@ -35,20 +35,20 @@ fn between<'a>(page: &'a str, before: &str, after: &str) -> Vec<&'a str> {
 #[test]
 fn bars_have_one_part_per_cause_and_share_a_scale() {
     let page = page_of_copies(2, |incidents| {
-        let template = incidents[0].breakdown[0].clone();
+        let template = incidents[0].overall.breakdown[0].clone();
         let segment = |(cause, duration_ms)| CauseSegment {
             cause,
             duration_ms,
             ..template.clone()
         };
-        incidents[0].breakdown = [
+        incidents[0].overall.breakdown = [
             (Cause::Unknown, 1_000),
             (Cause::SessionTimeout, 15_000),
             (Cause::Unknown, 4_000),
         ]
         .map(segment)
         .into();
-        incidents[1].breakdown = vec![segment((Cause::NoQuorum, 40_000))];
+        incidents[1].overall.breakdown = vec![segment((Cause::NoQuorum, 40_000))];
     });
     let parts = [
         r#"x="0.00%" width="12.50%""#,
@@ -64,7 +64,7 @@ fn bars_have_one_part_per_cause_and_share_a_scale() {
 
 #[test]
 fn the_most_severe_incidents_come_first_and_the_omitted_ones_are_counted() {
-    let page = page_of_copies(600, |incidents| incidents[2].never_recovered = 1);
+    let page = page_of_copies(600, |incidents| incidents[2].overall.never_recovered = 1);
     let overview = between(&page, "<section id=\"overview\"", "</section>")[0];
     assert_eq!(
         between(overview, "href=\"#incident-", "\""),
@@ -84,7 +84,7 @@ fn the_most_severe_incidents_come_first_and_the_omitted_ones_are_counted() {
 fn an_unrepaired_fault_has_an_open_band_and_other_stalls_have_none() {
     let page = page_of_copies(3, |incidents| {
         incidents[1].steps.clear();
-        incidents[2].is_partial = true;
+        incidents[2].overall.is_partial = true;
     });
     assert_eq!(
         data(&page)["bands"],
@@ -98,7 +98,7 @@ fn a_fix_stays_text() {
     let page = markup(&page_with(&killed().end(40_000), |findings| {
         for incident in &mut findings.incidents {
             incident.name = text();
-            incident.explanation = text();
+            incident.overall.explanation = text();
         }
         let value = Some(text());
         let new_value = Some(text());
@@ -136,10 +136,10 @@ fn changes_stay_text_and_start_collapsed_without_a_stall() {
         description,
     };
     let page = page_of_copies(3, |incidents| {
-        incidents[0].changes = vec![change.clone(); 2];
-        incidents[1].changes = vec![change];
-        incidents[1].longest_outage_ms = 0;
-        incidents[2].changes.clear();
+        incidents[0].overall.changes = vec![change.clone(); 2];
+        incidents[1].overall.changes = vec![change];
+        incidents[1].overall.longest_outage_ms = 0;
+        incidents[2].overall.changes.clear();
     });
     let item = "<li><span class=\"note\">3.0 to 12.0 s</span> logged &lt;img&gt;</li>";
     assert_eq!(

@@ -1,5 +1,6 @@
 //! Why a flow's guarantee is broken, where the history of its application shows that.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use super::{DamageCause, DamageProof, Kind};
@@ -7,10 +8,13 @@ use crate::apps::model::App;
 use crate::effects::{AttributedFinding, Flow};
 use crate::incident::damage::DamageFinding;
 use chaos_common::digits::{counted, seconds};
-use chaos_recording::effects::{FindingKind, LossEvent, LossEventKind};
+use chaos_recording::effects::{FindingKind, FlowFinding, LossEvent, LossEventKind};
 
 /// The timestamp of an input can be this far from the time at which it was read.
 const INPUT_TIME_ERROR: Duration = Duration::from_secs(5);
+
+/// The committed offsets are sampled this often.
+const SAMPLE_MS: i64 = 1_000;
 
 /// One finding for each cause. Records whose cause the history does not show are left out.
 pub(in crate::incident::damage) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
@@ -22,7 +26,7 @@ pub(in crate::incident::damage) fn findings(flow: &Flow, apps: &[App]) -> Vec<Da
     {
         let mut flow_apps = apps.iter().filter(|app| flow.apps.contains(&app.name));
         let Some((app, (kind, cause, why))) =
-            flow_apps.find_map(|app| Some((app, explain(finding, app)?)))
+            flow_apps.find_map(|app| Some((app, explain(finding, flow, app)?)))
         else {
             continue;
         };
@@ -63,6 +67,7 @@ fn explain(
         incident,
         is_at_final_stop,
     }: &AttributedFinding,
+    flow: &Flow,
     app: &App,
 ) -> Option<(Kind, DamageCause, String)> {
     let moment = |ms: i64| format!("{} s", seconds(ms * 1_000));
@@ -92,10 +97,16 @@ fn explain(
         }) => false,
         None => exit.at_ms + margin_ms >= last_ms,
     });
-    let early = app
-        .early_commits
-        .iter()
-        .find(|waited| waited.start <= last_ms + margin_ms && first_ms <= waited.end);
+    // Outputs that were acknowledged and then removed were committed in time.
+    let missing = flow.counts.missing.unwrap_or(0);
+    let unacknowledged = missing.saturating_sub(app.audit.lost.unwrap_or(0));
+    let mut early_commits = app.early_commits.iter();
+    let early = early_commits.find(|waited| {
+        waited.start <= last_ms + margin_ms
+            && first_ms <= waited.end
+            && records.count <= unacknowledged
+            && has_passed(waited, records, app)
+    });
     match (records.kind, early, exit) {
         (FindingKind::Missing, Some(waited), _) => {
             let [since, at] = [waited.start, waited.end].map(moment);
@@ -144,4 +155,29 @@ fn explain(
         }
         _ => None,
     }
+}
+
+/// Whether the first of these inputs was committed during the write stall that began with this
+/// wait. A command's lines have no offsets, so only their times link them to it.
+fn has_passed(waited: &Range<i64>, records: &FlowFinding, app: &App) -> bool {
+    let Some(example) = records.examples.first() else {
+        return true;
+    };
+    let Some((name, offset)) = example.place.rsplit_once('@') else {
+        return true;
+    };
+    let mut partitions = app.offsets.iter();
+    let samples = partitions.find(|(partition, _)| partition.to_string() == name);
+    let Some(((_, samples), offset)) = samples.zip(offset.parse::<i64>().ok()) else {
+        return true;
+    };
+    let commit = samples
+        .iter()
+        .find(|sample| sample.committed > Some(offset));
+    let stalls = app
+        .outages_ms
+        .iter()
+        .filter(|outage| outage.start <= waited.end);
+    let until_ms = stalls.map(|outage| outage.end).fold(waited.end, i64::max);
+    commit.is_some_and(|commit| (waited.start..=until_ms + SAMPLE_MS).contains(&commit.at_ms))
 }

@@ -9,7 +9,7 @@ use crate::apps::model::App;
 use crate::audit::{Election, LossAtPosition, Restart};
 use crate::incident::damage::{DamageBuilder, DamageFinding};
 use crate::retention;
-use chaos_common::ids::{TopicName, TopicPartition};
+use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
 use chaos_common::ordering::Order;
 use chaos_recording::audit::LostPlace;
 use chaos_recording::files::millis;
@@ -123,10 +123,12 @@ impl DamageBuilder<'_> {
             partition: loss.partition.clone(),
             incidents: at_us
                 .and_then(|at_us| self.incident_at(millis(at_us)))
-                .map(|incident| incident.incident)
+                .map(|incident| incident.number)
                 .into_iter()
                 .collect(),
             is_planned: self.is_planned_deletion(cause, loss),
+            had_one_replica: loss.acks == Some(1)
+                && !matches!(cause, DamageCause::Retention | DamageCause::TopicDeleted),
             ..DamageFinding::new(
                 Kind::Lost,
                 DamageProof::new(cause, why),
@@ -173,7 +175,7 @@ impl DamageBuilder<'_> {
             .elections
             .iter()
             .filter_map(|election| self.incident_at(millis(election.at_us)));
-        BTreeSet::from_iter(incidents.map(|incident| incident.incident)).len()
+        BTreeSet::from_iter(incidents.map(|incident| incident.number)).len()
     }
 
     /// The cause, the time of its event, and what was observed. The most specific evidence is
@@ -224,33 +226,16 @@ impl DamageBuilder<'_> {
         let unclean = loss.elections.iter().find(|election| election.is_unclean);
         let first = loss.elections.first();
         let incidents = self.candidate_incidents(loss);
+        if let Some(&Restart {
+            node,
+            at_us,
+            lost_whole_disk: Some(lost_whole_disk),
+        }) = restart
+        {
+            let (cause, why) = disk_loss(node, lost_whole_disk);
+            return (cause, Some(at_us), why);
+        }
         match (restart, unclean, first) {
-            (
-                Some(&Restart {
-                    node,
-                    at_us,
-                    lost_whole_disk: Some(true),
-                }),
-                ..,
-            ) => (
-                DamageCause::DiskReplaced,
-                Some(at_us),
-                format!("broker {node} became the leader again with an empty disk"),
-            ),
-            (
-                Some(&Restart {
-                    node,
-                    at_us,
-                    lost_whole_disk: Some(false),
-                }),
-                ..,
-            ) => {
-                let why = format!(
-                    "broker {node} lost power before it had flushed them, and became the leader \
-                     again without them"
-                );
-                (DamageCause::PowerLoss, Some(at_us), why)
-            }
             (_, Some(Election { leader, at_us, .. }), _) => {
                 let why = format!(
                     "broker {leader} became the leader{partition_suffix} in an unclean election, \
@@ -268,10 +253,15 @@ impl DamageBuilder<'_> {
                     why,
                 )
             }
-            (None, ..) if incidents > 1 && loss.acks.is_some() => (
+            // It does not matter which of several elections or restarts removed them.
+            _ if loss.acks.is_some() && (incidents > 1 || restart.is_some() || first.is_none()) => (
                 DamageCause::AcksBeforeReplication,
-                None,
-                "they were acknowledged before a later leader had replicated them".to_owned(),
+                restart
+                    .map(|restart| restart.at_us)
+                    .or(loss.due_us.1)
+                    .filter(|_| incidents <= 1),
+                "with acks=1, a leader acknowledged them before any other replica had to have them"
+                    .to_owned(),
             ),
             _ if incidents > 1 => (
                 DamageCause::Unknown,
@@ -299,4 +289,16 @@ impl DamageBuilder<'_> {
             _ => (DamageCause::Unknown, loss.due_us.1, String::new()),
         }
     }
+}
+
+fn disk_loss(node: BrokerId, lost_whole_disk: bool) -> (DamageCause, String) {
+    if lost_whole_disk {
+        let why = format!("broker {node} became the leader again with an empty disk");
+        return (DamageCause::DiskReplaced, why);
+    }
+    let why = format!(
+        "broker {node} lost power before it had flushed them, and became the leader again without \
+         them"
+    );
+    (DamageCause::PowerLoss, why)
 }
