@@ -615,6 +615,7 @@ mod tests {
             unread: None,
             not_fetched: None,
             evidence: Vec::new(),
+            requests: Vec::new(),
             last_output: Vec::new(),
             logged_error: None,
         };

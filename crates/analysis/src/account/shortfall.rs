@@ -344,6 +344,7 @@ mod tests {
                 end_ms,
                 message: "could not publish".to_owned(),
                 is_error: true,
+                kinds: Vec::new(),
             };
             confirming_count(&[&lines], &outages_us, estimate)
         };
@@ -375,6 +376,7 @@ mod tests {
                 end_ms: 16_900,
                 message: "could not publish".to_owned(),
                 is_error: true,
+                kinds: Vec::new(),
             };
             let outage_us = 8 * SECOND_US..17 * SECOND_US;
             let logged = confirming_count(&[&lines], &[outage_us], &estimate);

@@ -8,6 +8,7 @@ use kafka_protocol::messages::ApiKey;
 
 use super::lives::ProcessLife;
 use super::model::{App, AppHang};
+use crate::coverage::joined;
 use crate::evidence::Signals;
 use chaos_app_tracker::checkers::silent_member::{self, BACKOFF_MAX, Silence};
 use chaos_app_tracker::timing::ERRORS_BEFORE_STALL;
@@ -221,11 +222,10 @@ fn last_failure(
 ) -> Option<StopFailure> {
     let (reported_us, activity) = life.activity.as_ref()?;
     let at_ms = millis(stop.at_us);
-    let outage = app
-        .outages_ms
-        .iter()
-        .filter(|outage| outage.start < at_ms && at_ms <= outage.end);
-    let outage_us = outage.map(|outage| outage.start * 1_000).min();
+    let outages = joined(app.outages_ms.clone(), 0);
+    let mut outages = outages.iter();
+    let outage = outages.find(|outage| outage.start < at_ms && at_ms <= outage.end);
+    let outage_us = outage.map(|outage| outage.start * 1_000);
     let from_us = outage_us.unwrap_or(i64::MAX).min(stop.at_us) - BEFORE_US;
     // What a process without requests did last can be later than its last response.
     let has_ended =
@@ -256,7 +256,7 @@ fn last_failure(
     let second = at_us.div_euclid(SECOND_US);
     Some(StopFailure {
         at_us,
-        served_second: served_again(&failure, &app.name, second, signals),
+        served_second: served_again(&failure, app, second, signals),
         failure,
         node,
     })
@@ -296,13 +296,15 @@ fn failures(activity: &LastActivity) -> Vec<(i64, Failure, Option<BrokerId>)> {
 
 /// When the cluster served such a request again, to any client. `None` for an error that no retry
 /// gets over.
-fn served_again(failure: &Failure, app: &str, second: i64, signals: &Signals) -> Option<i64> {
+fn served_again(failure: &Failure, app: &App, second: i64, signals: &Signals) -> Option<i64> {
     let error = match failure {
         Failure::Response { api, error } => ApiError::try_from(format!("{api} {error}")).ok()?,
         Failure::Connection {
             stage: Stage::Login,
         } => return signals.first_served(|api| api == ApiKey::SaslAuthenticate as i16, second),
         Failure::Connection { stage: Stage::Tls } => return None,
+        // A broker closes the connection at a request whose version it does not support.
+        Failure::Connection { .. } if !app.unsupported.is_empty() => return None,
         Failure::Connection { .. } => {
             let is_work = |api| BACKGROUND_APIS.iter().all(|other| *other as i16 != api);
             return signals.first_served(is_work, second);
@@ -320,7 +322,7 @@ fn served_again(failure: &Failure, app: &str, second: i64, signals: &Signals) ->
     }
     // One coordinator serves all requests of a group, and also describes it to chaos.
     let served = signals.first_served(is_of_group, second);
-    served.or_else(|| signals.first_group_change(app, second))
+    served.or_else(|| signals.first_group_change(&app.name, second))
 }
 
 /// Its last error, unless that was long before the stop, or is a line that it always prints.
@@ -351,8 +353,9 @@ fn last_logged(
             return Some((at_ms, log::message(line)));
         }
     }
-    let (line, logged_us) = life.logged_error.as_ref()?;
+    let (_, logged_us) = life.logged_error.as_ref()?;
     let is_recent = logged_us.is_none_or(|logged_us| millis(logged_us) >= from_ms);
+    let line = life.last_error()?;
     is_recent.then(|| (None, log::message(line)))
 }
 

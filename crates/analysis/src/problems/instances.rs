@@ -87,13 +87,13 @@ fn exits(app: &App, stop: &InstanceStop, exit: &Exit) -> Problem {
         .filter(|other| other.instance == stop.instance);
     let count = own.filter(|other| other.exit().is_some()).count();
     let mut effect = describe_exit(app, exit, millis(stop.at_us));
-    if count > 1 {
-        effect += &format!(" and {} later", counted(count - 1, "time"));
-    }
     if let Some((_, what)) = app.unfinished_exit(stop.instance) {
         effect += &format!(", and {what}");
     } else if exit.is_restarted {
         effect += ", and was restarted";
+    }
+    if count > 1 {
+        effect += &format!(" ({} in all)", counted(count, "exit"));
     }
     let mut problem = Problem {
         key: Key::Exit(app.name.clone(), stop.instance),
@@ -137,10 +137,13 @@ pub(super) fn explain(problem: &mut Problem, app: &App, stop: &InstanceStop, fin
     let began_ms = millis(failed_us.unwrap_or(stop.at_us).min(stop.at_us));
     problem.during_ms.get_or_insert(began_ms..at_ms);
     let mut steps = findings.incidents.iter().filter(|incident| {
-        let is_own = incident
-            .named_group
-            .as_ref()
-            .is_none_or(|group| *group == app.name);
+        // Without a failure or a stall, nothing shows that a step has reached it.
+        let is_own = incident.outage_of(&app.name).is_some()
+            || (stop.failure.is_some()
+                && incident
+                    .named_group
+                    .as_ref()
+                    .is_none_or(|group| *group == app.name));
         incident.is_step() && is_own && incident.start_ms <= at_ms
     });
     let failover_ms = FAILOVER_TIME.as_millis() as i64;
@@ -159,13 +162,12 @@ pub(super) fn explain(problem: &mut Problem, app: &App, stop: &InstanceStop, fin
         problem.add(failure_observation(failure));
     }
     if let Some(silent) = stop.silent().filter(|silent| silent.has_given_up) {
-        let what = match silent.of_member {
-            Some(silence) if silence.has_left => "it left its group",
-            Some(_) => "it sent its last request as a consumer",
-            None => "it stopped sending requests",
+        let (at_ms, what) = match silent.of_member {
+            Some(silence) if silence.has_left => (Some(millis(stop.at_us)), "it left its group"),
+            Some(_) => (None, "it then sent no request as a consumer"),
+            None => (None, "it then made no attempt to write"),
         };
         let text = format!("{what}; its process kept running");
-        let at_ms = Some(millis(stop.at_us));
         problem.add(ProblemObservation::about(Subject::Silence, at_ms, text));
     }
     if let Some((second, cause)) = ClientCause::from_stop(stop) {

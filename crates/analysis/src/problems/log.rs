@@ -13,7 +13,13 @@ use chaos_common::digits::{counted, grouped};
 pub(super) fn add(problems: &mut Vec<Problem>, app: &App, findings: &Findings) {
     let name = &app.name;
     let (errors, warnings): (Vec<_>, Vec<_>) = app.logged.iter().partition(|lines| lines.is_error);
-    let Some(worst) = worst_of(problems, name, Kind::LoggedErrors) else {
+    // A client logs the sends that fail, and knows nothing of an acknowledged record that is lost.
+    let is_failure = |problem: &Problem| problem.kind == Kind::Failed && problem.concerns(name);
+    let worst = match problems.iter().position(is_failure) {
+        Some(position) => Some(&mut problems[position]),
+        None => worst_of(problems, name, Kind::LoggedErrors),
+    };
+    let Some(worst) = worst else {
         let problem = logged(name, Kind::LoggedErrors, &errors);
         return problems.extend(problem.or_else(|| logged(name, Kind::Warnings, &warnings)));
     };
@@ -49,8 +55,12 @@ pub(super) fn add(problems: &mut Vec<Problem>, app: &App, findings: &Findings) {
 /// The errors during an explained outage matter only if they can be those of dropped records.
 fn needs_error(problem: &Problem, app: &App, findings: &Findings) -> bool {
     let mut flows = findings.flows.iter();
-    let is_checked =
-        flows.any(|flow| flow.verdict == Verdict::Pass && flow.apps.contains(&app.name));
+    let shortfall = findings
+        .account(&app.name)
+        .and_then(|account| account.shortfall);
+    let is_checked = flows
+        .any(|flow| flow.verdict == Verdict::Pass && flow.apps.contains(&app.name))
+        || shortfall.is_some_and(|shortfall| shortfall.records == 0);
     problem.kind != Kind::Outage || problem.cause.is_none() || (app.writes() && !is_checked)
 }
 

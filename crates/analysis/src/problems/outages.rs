@@ -135,6 +135,8 @@ fn is_informative(change: &Change, (incident, outage): Found<'_>, has_cause: boo
         ChangeKind::Exited | ChangeKind::Node | ChangeKind::Leader | ChangeKind::Isr => {
             incident.steps.is_empty()
         }
+        // A member that hangs is removed in the end.
+        ChangeKind::Member if outage.is_open() => false,
         ChangeKind::Member | ChangeKind::Refetched | ChangeKind::Slowed => !has_cause,
         // An application that hangs while the cluster works has not waited for a busy broker.
         ChangeKind::Cpu => !(outage.is_of_app() && outage.is_open()),

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::libraries::Library;
 use super::{Case, Proven};
 use crate::apps::model::App;
-use crate::apps::stops::InstanceStop;
+use crate::apps::stops::{InstanceStop, StopKind};
 use crate::explanation::model::Mechanism;
 use crate::incident::damage::model::DamageCause;
 use crate::incident::model::Incident;
@@ -131,6 +131,10 @@ impl ClientCause {
     /// An instance stopped after an error, and did not try again. With the second in which the
     /// cluster served such a request again.
     pub(crate) fn from_stop(stop: &InstanceStop) -> Option<(i64, Self)> {
+        // A library that goes on sending requests may never have passed the error to the program.
+        if matches!(stop.kind, StopKind::Stalled) && stop.logged.is_none() {
+            return None;
+        }
         let second = stop.failure.as_ref()?.served_second?;
         Some((second, Self::new(Mechanism::ErrorHandling, 0)))
     }
