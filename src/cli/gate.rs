@@ -10,7 +10,7 @@ use chaos_report::markdown::escape;
 #[derive(Debug, clap::Args)]
 pub(super) struct GateArgs {
     /// Exit with 1 only if the result is worse than the one that this command has stored in DIR
-    #[arg(long, value_name = "DIR", conflicts_with = "dry_run")]
+    #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
     /// How much worse than the baseline a metric may be, such as outage.max=20% or outage.max=2s;
     /// repeatable

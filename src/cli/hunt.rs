@@ -11,9 +11,11 @@ use super::command::CommandArgs;
 use super::existing::ObservedArgs;
 use super::flows::FlowArgs;
 use super::relative_paths::path_from;
+use super::results::HUNT_JSON;
 use super::{Exit, Globals, Output, UsageError, count, junit};
 use crate::run::{DryRun, Existing, Hunt, Permissions, Series, results_folder};
 use crate::ui::colour::Tone;
+use chaos_analysis::findings::Verdict;
 use chaos_cluster::proxy::check_dns_faults;
 use chaos_common::clock::Clock;
 use chaos_common::files::{self, WriteMode};
@@ -26,6 +28,7 @@ use chaos_plan::{Parsed, PlanError};
 use chaos_report::hunt as report;
 
 const NAME: &str = "hunt";
+pub(super) const PAGE: &str = "hunt.html";
 const STATE: &str = "state.json";
 const STATE_FORMAT: u32 = 1;
 const PARALLEL_MAX: u8 = 32;
@@ -100,7 +103,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Make the checks and print the plan without faults, without starting anything
-    #[arg(long, conflicts_with_all = ["junit", "json", "resume"])]
+    #[arg(long, conflicts_with = "resume")]
     dry_run: bool,
     /// Show no progress
     #[arg(long, short)]
@@ -131,7 +134,8 @@ struct State<S> {
 }
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    junit::guarding(arguments.junit.as_deref(), NAME, hunt(&arguments, globals)).await
+    let file = arguments.junit.as_deref().filter(|_| !arguments.dry_run);
+    junit::guarding(file, NAME, hunt(&arguments, globals)).await
 }
 
 async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
@@ -243,13 +247,9 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     if arguments.json {
         writeln!(out, "{}", serde_json::to_string_pretty(&summary)?)?;
     } else {
-        let text = report::text(
-            &summary,
-            &problems,
-            &folder,
-            globals.colours_on(&std::io::stdout()),
-        );
-        writeln!(out, "{text}Report: {}", folder.join("hunt.html").display())?;
+        let document = report::document(&summary, &problems, &folder);
+        let text = document.text(globals.colours_on(&std::io::stdout()));
+        writeln!(out, "{text}Report: {}", folder.join(PAGE).display())?;
     }
     arguments.junit.as_deref().map_or(Ok(()), |file| {
         junit::write(file, &report::junit(&summary, &problems))
@@ -257,19 +257,52 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     Ok(Exit::from(summary.verdict))
 }
 
+fn read_state(folder: &Path) -> Result<State<Search>, String> {
+    let text = std::fs::read_to_string(folder.join(STATE))
+        .map_err(|error| format!("{error}; name a directory written by `chaos hunt`"))?;
+    let state: State<Search> =
+        serde_json::from_str(&text).map_err(|error| format!("{error}; start a new hunt"))?;
+    if state.format != STATE_FORMAT || !state.search.is_consistent() {
+        return Err("it is damaged, or from a later release; start a new hunt".to_owned());
+    }
+    Ok(state)
+}
+
+/// The content of a hunt's `hunt.json`, and its summary. That file has what the options added to
+/// the result of the search.
+pub(super) fn stored(folder: &Path) -> anyhow::Result<(String, Summary)> {
+    #[derive(serde::Deserialize)]
+    struct Outcome {
+        verdict: Verdict,
+        reasons: Vec<String>,
+        #[serde(default)]
+        not_judged: Vec<String>,
+    }
+    let unreadable = |file: &str, why: String| {
+        UsageError(format!(
+            "cannot read {}: {why}",
+            folder.join(file).display()
+        ))
+    };
+    let json = std::fs::read_to_string(folder.join(HUNT_JSON))
+        .map_err(|error| unreadable(HUNT_JSON, error.to_string()))?;
+    let outcome: Outcome =
+        serde_json::from_str(&json).map_err(|error| unreadable(HUNT_JSON, error.to_string()))?;
+    let state = read_state(folder).map_err(|why| unreadable(STATE, why))?;
+    let mut summary = state
+        .search
+        .summary(outcome.verdict == Verdict::Interrupted);
+    summary.verdict = outcome.verdict;
+    summary.reasons = outcome.reasons;
+    summary.not_judged = outcome.not_judged;
+    Ok((json, summary))
+}
+
 fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
     let path = folder.join(STATE);
     let unusable =
         |why: String| UsageError(format!("cannot resume from {}: {why}", path.display()));
-    let text = std::fs::read_to_string(&path)
-        .map_err(|error| unusable(format!("{error}; name a directory written by `chaos hunt`")))?;
-    let state: State<Search> = serde_json::from_str(&text)
-        .map_err(|error| unusable(format!("{error}; start a new hunt")))?;
-    if state.format != STATE_FORMAT || !state.search.is_consistent() {
-        return Err(unusable(
-            "it is damaged, or from a later release; start a new hunt".to_owned(),
-        ));
-    }
+    let state = read_state(folder).map_err(unusable)?;
     // Before 2.0.0, the paths of its files were absolute.
     let working = std::env::current_dir().map_err(|error| unusable(error.to_string()))?;
     let relative = |plan: &str| plan.replace(&format!("\"{}/", working.display()), "\"");
@@ -369,21 +402,19 @@ impl Arguments {
             }
         }
         replace(
-            &folder.join("hunt.json"),
+            &folder.join(HUNT_JSON),
             &(serde_json::to_string_pretty(summary)? + "\n"),
         )?;
         let problems = problems(summary, folder)?;
         replace(&folder.join("hunt.xml"), &report::junit(summary, &problems))?;
-        replace(
-            &folder.join("hunt.html"),
-            &report::html(summary, &problems, folder),
-        )
+        let page = report::document(summary, &problems, folder).html();
+        replace(&folder.join(PAGE), &page)
     }
 }
 
 /// A hunt can be resumed after its trials have been deleted. Their findings then have only the
 /// sentence in its state.
-fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems> {
+pub(super) fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems> {
     let mut problems = report::Problems::default();
     for finding in summary.findings.iter().chain(&summary.unconfirmed) {
         let path = folder
@@ -399,7 +430,7 @@ fn problems(summary: &Summary, folder: &Path) -> anyhow::Result<report::Problems
 }
 
 /// A hunt that is killed leaves the former file or the new one.
-fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
+pub(super) fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
     files::replace(path, text.as_bytes(), WriteMode::Ordinary)
         .with_context(|| format!("cannot write {}", path.display()))
 }

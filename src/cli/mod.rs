@@ -31,6 +31,7 @@ pub mod plan;
 mod plan_args;
 mod relative_paths;
 mod report;
+mod results;
 mod run;
 mod setup;
 mod suggest;

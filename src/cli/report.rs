@@ -1,19 +1,22 @@
 //! `chaos report DIR...`: regenerates a run's summary and HTML report from its events. Also works
-//! for interrupted or killed runs, and for benchmarks.
+//! for interrupted or killed runs, and for suites, hunts and benchmarks.
 
 use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use super::results::ResultKind;
 use super::view::ViewArgs;
-use super::{Exit, UsageError, bench, junit};
+use super::{Exit, UsageError, bench, hunt, junit, suite};
 use crate::run::compare::RUNS;
 use chaos_common::digits::joined;
 use chaos_report::bench::PAGE;
 use chaos_report::bench::stored::StoredBench;
+use chaos_report::document::Document;
 use chaos_report::html::REPORT;
 use chaos_report::junit::document;
 use chaos_report::replay::Replay;
+use chaos_report::scorecard::Scorecard;
 use chaos_report::summary::View;
 use chaos_report::text::style::Style;
 
@@ -24,16 +27,16 @@ Examples:
   chaos report --details --no-html results/2026-11-29T21-48-16Z-rolling-restart
   chaos report --json results/* | jq '.[].verdict'")]
 pub(super) struct ReportArgs {
-    /// Result directories of `chaos run` or `chaos bench`
+    /// Result directories of `chaos run`, `suite`, `hunt` or `bench`
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Print run.json or bench.json (a list for several runs) and write no files
+    /// Print the result's JSON file (a list for several directories) and write no files
     #[arg(long)]
     json: bool,
     /// Also write the checks as JUnit XML to this file, one suite per run
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Do not write report.html and incidents.csv
+    /// Do not write the page and the other files
     #[arg(long)]
     no_html: bool,
     #[command(flatten)]
@@ -57,8 +60,13 @@ pub(super) fn run(
     let mut files = Vec::new();
     for (at, dir) in args.dirs.iter().enumerate() {
         let gap = if at == 0 { "" } else { "\n\n" };
-        if StoredBench::is_in(dir) {
-            let (exit, text) = benchmark(dir, args, warnings, colour)?;
+        let other = match ResultKind::of(dir) {
+            ResultKind::Run => None,
+            ResultKind::Suite => Some(suite(dir, args, warnings, colour)?),
+            ResultKind::Hunt => Some(hunt(dir, args, warnings, colour)?),
+            ResultKind::Benchmark => Some(benchmark(dir, args, warnings, colour)?),
+        };
+        if let Some((exit, text)) = other {
             exits.push(exit);
             if args.json {
                 files.push(text);
@@ -100,7 +108,7 @@ pub(super) fn run(
             )?;
         }
     }
-    if let Some(file) = &args.junit {
+    if let Some(file) = args.junit.as_ref().filter(|_| !suites.is_empty()) {
         junit::write(file, &document(suites))?;
     }
     match &files[..] {
@@ -116,6 +124,80 @@ pub(super) fn run(
         .into_iter()
         .max_by_key(|exit| exit.code())
         .unwrap_or(Exit::Success))
+}
+
+/// The exit code of a suite, and its scorecard or its JSON.
+fn suite(
+    dir: &Path,
+    args: &ReportArgs,
+    warnings: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<(Exit, String)> {
+    let scorecard = Scorecard::of(&suite::recorded_runs(dir)?);
+    let exit = Exit::from(scorecard.verdict());
+    write_own_junit(dir, args, || scorecard.junit())?;
+    if args.json {
+        return Ok((exit, scorecard.json()?));
+    }
+    let write = || suite::write_files(dir, &scorecard);
+    let has_page = !args.no_html && is_page_written(&write(), suite::PAGE, dir, warnings);
+    let page = has_page.then(|| dir.join(suite::PAGE));
+    let text = shown(&scorecard.document(Some(dir)), dir, page, args, colour)?;
+    Ok((exit, text))
+}
+
+/// The exit code that a hunt had, and its summary or its JSON.
+fn hunt(
+    dir: &Path,
+    args: &ReportArgs,
+    warnings: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<(Exit, String)> {
+    let (json, summary) = hunt::stored(dir)?;
+    let exit = Exit::from(summary.verdict);
+    let problems = hunt::problems(&summary, dir)?;
+    write_own_junit(dir, args, || chaos_report::hunt::junit(&summary, &problems))?;
+    if args.json {
+        return Ok((exit, json));
+    }
+    let document = chaos_report::hunt::document(&summary, &problems, dir);
+    let write = || hunt::replace(&dir.join(hunt::PAGE), &document.html());
+    let has_page = !args.no_html && is_page_written(&write(), hunt::PAGE, dir, warnings);
+    let page = has_page.then(|| dir.join(hunt::PAGE));
+    Ok((exit, shown(&document, dir, page, args, colour)?))
+}
+
+/// A suite or a hunt has a whole JUnit document, so it cannot share the file.
+fn write_own_junit(dir: &Path, args: &ReportArgs, xml: impl Fn() -> String) -> anyhow::Result<()> {
+    match &args.junit {
+        Some(file) if args.dirs.len() == 1 => junit::write(file, &xml()),
+        Some(_) => Err(UsageError(format!(
+            "{} is a suite or a hunt; with --junit, name only that directory",
+            dir.display()
+        ))
+        .into()),
+        None => Ok(()),
+    }
+}
+
+fn shown(
+    document: &Document,
+    dir: &Path,
+    page: Option<PathBuf>,
+    args: &ReportArgs,
+    colour: bool,
+) -> Result<String, UsageError> {
+    match args.view.view() {
+        View::Markdown => Ok(document.markdown()),
+        View::Screen => {
+            let page = page.map(|page| format!("Report: {}\n", page.display()));
+            Ok(document.text(colour) + &page.unwrap_or_default())
+        }
+        View::Details => Err(UsageError(format!(
+            "{} has several runs; --details applies to the directory of one of them",
+            dir.display()
+        ))),
+    }
 }
 
 /// The exit code that a benchmark had, and its summary or its JSON.

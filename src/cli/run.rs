@@ -49,7 +49,7 @@ pub(super) struct Arguments {
     #[arg(long, conflicts_with = "bootstrap")]
     request_log: bool,
     /// Print the timeline and requirements without starting anything
-    #[arg(long, conflicts_with_all = ["details", "markdown", "junit"])]
+    #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     output: OutputArgs,

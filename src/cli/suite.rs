@@ -21,11 +21,12 @@ use chaos_model::secret::mask_plan;
 use chaos_plan::PlanError;
 use chaos_plan::command::ENV_MARK;
 use chaos_plan::suite::{AppsFile, Options, build, why_without_isolation};
+use chaos_report::replay::{Replay, ReplayError};
 use chaos_report::scorecard::gate::{GATED_METRICS, subjects};
-use chaos_report::scorecard::{Run, Scorecard};
+use chaos_report::scorecard::{PLAN, Run, Scorecard};
 
 const NAME: &str = "suite";
-const PLAN: &str = "suite.toml";
+pub(super) const PAGE: &str = "scorecard.html";
 const RUNS_MAX: u32 = 100;
 
 #[derive(Debug, clap::Args)]
@@ -126,7 +127,7 @@ pub(super) struct Arguments {
     #[arg(long, conflicts_with = "json")]
     markdown: bool,
     /// Print the plan without starting anything
-    #[arg(long, conflicts_with_all = ["junit", "json", "markdown"])]
+    #[arg(long)]
     dry_run: bool,
     /// Show no progress
     #[arg(long, short)]
@@ -147,7 +148,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             None => measure(&arguments, baseline.as_ref(), globals).await,
         }
     };
-    junit::guarding(arguments.junit.as_deref(), NAME, suite).await
+    let file = arguments.junit.as_deref().filter(|_| !arguments.dry_run);
+    junit::guarding(file, NAME, suite).await
 }
 
 fn baseline(gate: &GateArgs) -> Result<Option<Baseline>, UsageError> {
@@ -311,18 +313,30 @@ pub(super) fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error
     .into()
 }
 
-fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
+/// Each finished run is judged again from its events, as by `chaos report`. Where only its
+/// `run.json` was kept, that is used.
+pub(super) fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
     let mut runs = Vec::new();
     for number in (1..=RUNS_MAX).filter(|number| folder.join(Run::folder(*number)).is_dir()) {
-        let path = folder.join(Run::folder(number)).join("run.json");
-        runs.push(match fs::read_to_string(&path) {
-            Ok(json) => Run::parse(number, &json)
-                .map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?,
-            Err(error) if error.kind() == ErrorKind::NotFound => Run::missing(number),
+        let run = folder.join(Run::folder(number));
+        let path = run.join("run.json");
+        let stored = match fs::read_to_string(&path) {
+            Ok(json) => json,
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                runs.push(Run::missing(number));
+                continue;
+            }
             Err(error) => {
                 return Err(error).with_context(|| format!("cannot read {}", path.display()));
             }
-        });
+        };
+        let json = match Replay::read(&run) {
+            Err(ReplayError::NoEvents { .. }) => stored,
+            replay => replay?.json()?,
+        };
+        let parsed = Run::parse(number, &json)
+            .map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?;
+        runs.push(parsed);
     }
     if runs.is_empty() {
         return Err(UsageError(format!(
@@ -342,38 +356,42 @@ fn publish(
     globals: Globals,
 ) -> anyhow::Result<Exit> {
     let scorecard = Scorecard::of(runs);
-    let json = scorecard.json()?;
-    let markdown = scorecard.markdown();
-    let xml = scorecard.junit();
-    let page = folder.join("scorecard.html");
-    write_file(&page, &scorecard.html())?;
-    for (name, text) in [
-        ("scorecard.json", &json),
-        ("scorecard.md", &markdown),
-        ("scorecard.xml", &xml),
-    ] {
-        write_file(&folder.join(name), text)?;
-    }
+    write_files(folder, &scorecard)?;
     let mut out = Output::stdout();
     if arguments.json {
-        write!(out, "{json}")?;
+        write!(out, "{}", scorecard.json()?)?;
     } else if arguments.markdown {
-        write!(out, "{markdown}")?;
+        write!(out, "{}", scorecard.document(None).markdown())?;
     } else {
         writeln!(
             out,
             "{}\nReport: {}",
-            scorecard.text(globals.colours_on(&std::io::stdout())),
-            page.display()
+            scorecard
+                .document(Some(folder))
+                .text(globals.colours_on(&std::io::stdout())),
+            folder.join(PAGE).display()
         )?;
     }
     arguments
         .junit
         .as_deref()
-        .map_or(Ok(()), |file| junit::write(file, &xml))?;
+        .map_or(Ok(()), |file| junit::write(file, &scorecard.junit()))?;
     baseline.map_or(Ok(Exit::from(scorecard.verdict())), |baseline| {
         baseline.judge(&subjects(runs), arguments.json, arguments.markdown)
     })
+}
+
+pub(super) fn write_files(folder: &Path, scorecard: &Scorecard) -> anyhow::Result<()> {
+    let document = scorecard.document(None);
+    for (name, text) in [
+        (PAGE, document.html()),
+        ("scorecard.json", scorecard.json()?),
+        ("scorecard.md", document.markdown()),
+        ("scorecard.xml", scorecard.junit()),
+    ] {
+        write_file(&folder.join(name), &text)?;
+    }
+    Ok(())
 }
 
 fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {

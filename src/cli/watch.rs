@@ -23,7 +23,7 @@ pub(super) struct Arguments {
     #[arg(long = "for", value_name = "DURATION", value_parser = length)]
     duration: Option<Duration>,
     /// Make the checks and print the timeline, without starting anything
-    #[arg(long, conflicts_with_all = ["details", "markdown", "junit"])]
+    #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     output: OutputArgs,

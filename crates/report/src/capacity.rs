@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::html::frame::static_page;
 use super::html::inline_code::with_code;
-use super::html::table::{TableAttrs, table};
+use super::html::table::table;
 use super::text::format::wrapped;
 use super::text::style::Style;
 use super::text::table::{Table, Titled};
@@ -162,7 +162,7 @@ fn page(search: &Search) -> String {
         )
     };
     let links = html! {
-        (table(&runs(search), TableAttrs::with_id("table-runs")))
+        (table(&runs(search), Some("table-runs")))
         ol class="lines" { @for point in &search.runs { li {
             a href={ (point.run) "/report.html" } { (search.raised.describe(point.load)) }
             @if let Some(reason) = &point.reason { ": " (with_code(reason)) }

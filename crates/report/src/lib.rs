@@ -14,6 +14,7 @@ mod app_files;
 pub mod bench;
 pub mod capacity;
 pub mod compare;
+pub mod document;
 pub mod exposition;
 pub mod forecast;
 mod group_files;

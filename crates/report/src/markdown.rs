@@ -31,6 +31,12 @@ fn block_marker(line: &str) -> Option<usize> {
     }
 }
 
+/// An indented code block has no fence that a path could close.
+pub(crate) fn code(text: &str) -> Vec<String> {
+    let lines = text.split(['\n', '\r']);
+    lines.map(|line| format!("    {line}")).collect()
+}
+
 /// Renders a table and escapes its cells. Every line ends with a newline. `None` if it has no rows.
 pub(crate) fn table(table: &Table) -> Option<String> {
     (!table.rows().is_empty()).then(|| columns(table, &Vec::from_iter(0..table.columns().len())))
@@ -46,7 +52,7 @@ pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
     text.extend(table.rows().iter().map(|row| {
         format!(
             "| {} |\n",
-            joined(shown.iter().map(|at| escape(&row[*at])), " | ")
+            joined(shown.iter().map(|at| escape(&row.cells[*at].text)), " | ")
         )
     }));
     text

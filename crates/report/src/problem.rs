@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use console::measure_text_width;
 
-use crate::markdown::escape;
+use crate::markdown::{code, escape};
 use crate::text::format::wrapped;
 use chaos_analysis::compare::pace::describe_time;
 use chaos_analysis::explanation::model::{Advice, Mechanism};
@@ -317,15 +317,10 @@ pub(crate) fn sentences(advice: &Advice) -> String {
 }
 
 pub(crate) fn advice_markdown(label: &str, advice: &Advice) -> [Vec<String>; 2] {
-    // An indented code block has no fence that a path could close.
-    let command = timed_command(advice);
-    let command = command
-        .iter()
-        .flat_map(|command| command.split(['\n', '\r']))
-        .map(|line| format!("    {line}"));
+    let command = timed_command(advice).map(|command| code(&command));
     [
         vec![format!("{label}{}", escape(&sentences(advice)))],
-        command.collect(),
+        command.unwrap_or_default(),
     ]
 }
 

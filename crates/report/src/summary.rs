@@ -12,10 +12,10 @@ use crate::problem::{
 };
 use crate::text::format::wrapped;
 use crate::text::style::Style;
-use crate::text::table::Table;
+use crate::text::table::{Table, Tone};
 use crate::text::{self, Place, apps, by_setting, consumer_groups};
 use chaos_analysis::explanation::model::stated_ms;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Findings;
 use chaos_analysis::incident::model::{IncidentRow, by_severity};
 use chaos_analysis::incident::outage::{ClientKind, ClientOutage};
 use chaos_analysis::load_test::model::Limit;
@@ -218,13 +218,7 @@ impl Summary<'_> {
         let (listed, footnotes) = self.listed(problems);
         let mut passed = 0;
         if omitted >= HealthyApps {
-            let is_healthy = |row: &[String]| {
-                row[1] == Verdict::Pass.word()
-                    && !problems
-                        .iter()
-                        .any(|problem| problem.clients.contains(&row[0]))
-            };
-            passed = applications.remove_rows(is_healthy, HEALTHY_APPS_MIN);
+            passed = applications.remove_rows(Tone::Good, HEALTHY_APPS_MIN);
         }
         let passed = Vec::from_iter((passed > 0).then(|| format!("{passed} more passed.")));
         let mut below = vec![
@@ -633,12 +627,13 @@ fn table(incidents: &[IncidentRow<'_>]) -> Table {
     let available = WIDTH.saturating_sub(width(0).min(WIDTH / 2) + width(1) + width(2));
     let mut table = Table::new(&titles);
     for incident in incidents {
-        let mut row = cells(incident, available);
-        for term in std::mem::take(&mut row[3]).split(" + ") {
+        let mut row = cells(incident, 0);
+        row[3].clear();
+        for cause in causes(incident.outage, available) {
             let term = if row[3].is_empty() {
-                term.to_owned()
+                cause
             } else {
-                format!(" + {term}")
+                format!(" + {cause}")
             };
             if !row[3].is_empty() && row[3].len() + term.len() > available {
                 table.row(std::mem::take(&mut row));
@@ -663,19 +658,19 @@ fn cells(row: &IncidentRow<'_>, available: usize) -> [String; 4] {
         format!("{} {}", row.incident.number, row.name),
         row.outage.stalled_text(),
         longest,
-        causes(row.outage, available),
+        causes(row.outage, available).join(" + "),
     ]
 }
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only
 /// while there is room.
-fn causes(outage: &ClientOutage, available: usize) -> String {
+fn causes(outage: &ClientOutage, available: usize) -> Vec<String> {
     let tenths = |ms: i64| (ms + 50) / 100;
     let total_ms = outage.longest_outage_ms;
     let mut parts = outage.by_cause();
     parts.retain(|(cause, ms)| *cause == outage.cause || (20 * ms >= total_ms && *ms >= 100));
     if parts.is_empty() || stated_ms(&outage.breakdown, &[outage.cause]) == total_ms {
-        return outage.cause.label();
+        return vec![outage.cause.label()];
     }
     loop {
         let mut terms: Vec<(String, i64)> = parts
@@ -690,17 +685,17 @@ fn causes(outage: &ClientOutage, available: usize) -> String {
             .iter()
             .filter(|(_, part)| 100 * part > tenths(total_ms))
             .map(|(label, tenths)| format!("{label} {}", moment_ms(100 * tenths)));
-        let text = terms.collect::<Vec<_>>().join(" + ");
+        let terms = Vec::from_iter(terms);
         let minor = (0..parts.len())
             .filter(|at| parts[*at].0 != outage.cause && 5 * parts[*at].1 < total_ms);
         match minor
             .min_by_key(|at| parts[*at].1)
-            .filter(|_| text.len() > available)
+            .filter(|_| terms.join(" + ").len() > available)
         {
             Some(smallest) => {
                 parts.remove(smallest);
             }
-            None => return text,
+            None => return terms,
         }
     }
 }

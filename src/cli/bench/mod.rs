@@ -73,7 +73,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Make the checks and print the plan, without starting anything
-    #[arg(long, conflicts_with = "json")]
+    #[arg(long)]
     dry_run: bool,
     /// Show no progress
     #[arg(long, short)]

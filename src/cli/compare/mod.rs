@@ -21,6 +21,7 @@ use super::existing::{ExistingArgs, read_plan};
 use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::plan_args::with_assignments;
+use super::results::{self, ResultKind};
 use super::{Exit, Globals, Output, UsageError, count};
 use crate::run::compare::{
     self, CompareError, ComparisonRunner, Manifest, Opened, State, VariantFolders,
@@ -56,7 +57,8 @@ Exit codes: 0 a variant passed; 1 none passed, aborted, or worse than --baseline
 With run directories, every variant after the first must pass: 1 if one failed, 4 if one is \
                         unknown.")]
 pub(super) struct Arguments {
-    /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
+    /// A plan (TOML) to run, a comparison directory to report, or the directories of runs, suites,
+    /// hunts or benchmarks to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "variants"])]
     targets: Vec<PathBuf>,
     #[command(flatten)]
@@ -102,10 +104,10 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Also print the full tables, with confidence intervals and p-values
-    #[arg(long, conflicts_with_all = ["json", "dry_run"])]
+    #[arg(long, conflicts_with = "json")]
     details: bool,
     /// Print the report as Markdown, for pull requests and CI summaries
-    #[arg(long, conflicts_with_all = ["json", "dry_run"])]
+    #[arg(long, conflicts_with = "json")]
     markdown: bool,
     /// Show no progress
     #[arg(long, short)]
@@ -167,7 +169,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         }
         (None, []) => (
             report_recorded(
-                &compare::from_variants(&arguments.variants)?,
+                &compare::from_variants(&with_runs(&arguments.variants)?)?,
                 &arguments,
                 globals,
                 None,
@@ -280,6 +282,9 @@ async fn run_plan(
     for variant in &variants {
         crate::run::samples(&variant.checked.plan).map(drop)?;
     }
+    for warning in variant_warnings(&variants) {
+        warn(&format!("warning: {warning}"), globals)?;
+    }
     if arguments.dry_run {
         let started = arguments
             .out
@@ -313,6 +318,19 @@ async fn run_plan(
         globals,
     )
     .await
+}
+
+/// The warnings of `chaos plan check` for any of the variants, each once.
+fn variant_warnings(variants: &[Variant]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for variant in variants {
+        for warning in variant.checked.warnings.lines() {
+            if !warnings.contains(&warning) {
+                warnings.push(warning);
+            }
+        }
+    }
+    warnings
 }
 
 async fn resume(
@@ -641,13 +659,35 @@ fn compare_folders(
             again,
         );
     }
-    report_recorded(
-        &compare::group_folders(folders)?,
-        arguments,
-        globals,
-        None,
-        Destination::None,
-    )
+    let variants = if folders
+        .iter()
+        .all(|folder| ResultKind::of(folder) == ResultKind::Run)
+    {
+        compare::group_folders(folders)?
+    } else {
+        let variant = |folder: &PathBuf| VariantFolders {
+            name: folder.components().as_path().display().to_string(),
+            folders: vec![folder.clone()],
+        };
+        compare::from_variants(&with_runs(&Vec::from_iter(folders.iter().map(variant)))?)?
+    };
+    report_recorded(&variants, arguments, globals, None, Destination::None)
+}
+
+/// With their runs in place of suites, hunts and benchmarks.
+fn with_runs(variants: &[VariantFolders]) -> anyhow::Result<Vec<VariantFolders>> {
+    let mut expanded = Vec::new();
+    for VariantFolders { name, folders } in variants {
+        let mut runs = Vec::new();
+        for folder in folders {
+            runs.extend(results::runs_in(folder)?);
+        }
+        expanded.push(VariantFolders {
+            name: name.clone(),
+            folders: runs,
+        });
+    }
+    Ok(expanded)
 }
 
 /// Writes the report to `--out` if given, otherwise as `files` specifies.
@@ -685,17 +725,17 @@ fn report_variants(
             .iter()
             .map(|run| folder.join(compare::RUNS).join(&run.folder))
             .collect(),
-        None => arguments
-            .targets
-            .iter()
-            .chain(
-                arguments
-                    .variants
-                    .iter()
-                    .flat_map(|variant| &variant.folders),
-            )
-            .cloned()
-            .collect(),
+        None => {
+            let of_variants = arguments
+                .variants
+                .iter()
+                .flat_map(|variant| &variant.folders);
+            let mut runs = Vec::new();
+            for folder in arguments.targets.iter().chain(of_variants) {
+                runs.extend(results::runs_in(folder)?);
+            }
+            runs
+        }
     };
     let format = match (arguments.json, arguments.markdown) {
         (true, _) => Format::Json,

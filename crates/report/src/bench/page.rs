@@ -8,7 +8,7 @@ use crate::headline::HeadlineRow;
 use crate::html::frame::static_page;
 use crate::html::head::warning_count;
 use crate::html::plot::{Line, Scale, Stroke, plot};
-use crate::html::table::{TableAttrs, table};
+use crate::html::table::table;
 use crate::html::{about, load_test, overview, summary};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::bench::{BenchRun, Goal};
@@ -104,7 +104,7 @@ impl Report<'_> {
                 (
                     table(
                         &Titled::new("The median and the range of the runs", levels),
-                        TableAttrs::with_id("table-levels")
+                        Some("table-levels")
                     )
                 )
             }
@@ -237,7 +237,7 @@ impl Report<'_> {
             (
                 table(
                     &Titled::new("In the order in which they ran", rows),
-                    TableAttrs::with_id("table-runs")
+                    Some("table-runs")
                 )
             )
             p { "Reports of the runs:" @for (at, run) in self.bench.runs.iter().enumerate() {

@@ -25,6 +25,8 @@ pub enum StoredBenchError {
 pub struct StoredBench {
     /// The content of `bench.json`.
     pub json: String,
+    /// The directory of its first run, which has the load as the user gave it.
+    pub first_run: PathBuf,
     stored: Stored,
     bench: Bench,
     first: RunStarted,
@@ -53,12 +55,14 @@ impl StoredBench {
         }
         let stored: Stored = serde_json::from_str(&json).map_err(damaged)?;
         let bench = stored.bench();
-        let first = match bench.runs.iter().find_map(|run| run.run.as_ref()) {
-            Some(directory) => Replay::read(&folder.join(directory))?.run().cloned(),
-            None => None,
+        let Some(directory) = bench.runs.iter().find_map(|run| run.run.as_ref()) else {
+            return Err(StoredBenchError::NoRun { path });
         };
+        let first_run = folder.join(directory);
+        let first = Replay::read(&first_run)?.run().cloned();
         Ok(Self {
             first: first.ok_or(StoredBenchError::NoRun { path })?,
+            first_run,
             json,
             stored,
             bench,

@@ -6,7 +6,7 @@ use super::Content;
 use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::steps::link;
-use super::table::{TableAttrs, more, table, truncated};
+use super::table::{more, table, truncated};
 use crate::text::layers::{caches, delay_text, most_delayed, rows, title};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::findings::Findings;
@@ -23,9 +23,6 @@ pub(super) const STAGES_MAX: usize = 60;
 /// Maximum number of stage rows, and of remarks, per step. Nodes that saw the change at about the
 /// same time share a row.
 const ROWS_MAX: usize = 30;
-
-/// Index of the terminal table's bar column, which the chart replaces.
-const BARS: usize = 5;
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
@@ -86,7 +83,7 @@ fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
                     &Titled::new(
                         "Time from the step until each layer showed the change", without_bars(&rows)
                     ),
-                    TableAttrs::NONE
+                    None
                 )
             )
             (more(rows.rows().len().saturating_sub(ROWS_MAX), "stages"))
@@ -103,10 +100,11 @@ fn delay_class(layers: &LayerFinding) -> &'static str {
     }
 }
 
+/// The bars are the last column, for which this table has no title.
 fn without_bars(bars: &Table) -> Table {
     let mut table = Table::new(&["<layer", "<ID or group", "<event", "after", "uncertainty"]);
     for row in bars.rows().iter().take(ROWS_MAX) {
-        table.row(row[..BARS].iter().cloned());
+        table.push(row.clone());
     }
     table
 }

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::incidents::advice_card;
 use super::inline_code::with_code;
 use super::plot::{Line, Scale, Stroke, plot};
-use super::table::{TableAttrs, table};
+use super::table::table;
 use super::time_chart::{Unit, time_chart};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::load_test::model::{Curves, Limit, LoadTest, TimePoint};
@@ -137,7 +137,7 @@ pub(crate) fn settings(test: &LoadTest) -> Markup {
     }
     table(
         &Titled::new("Effective settings", rows),
-        TableAttrs::with_id("table-settings"),
+        Some("table-settings"),
     )
 }
 

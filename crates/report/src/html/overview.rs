@@ -7,7 +7,7 @@ use super::bars::{Bar, bars};
 use super::chart::placeholder;
 use super::inline_code::with_code;
 use super::sections::Input;
-use super::table::{TableAttrs, table, truncated};
+use super::table::{table, truncated};
 use super::{Content, incidents, problems};
 use crate::headline::HeadlineRow;
 use crate::text::table::Titled;
@@ -31,7 +31,7 @@ pub(crate) fn section(
         (
             table(
                 &Titled::new("Applications", apps::overview(findings)),
-                TableAttrs::with_id("table-applications")
+                Some("table-applications")
             )
         )
         @if !headline.rows.is_empty() {
@@ -65,7 +65,7 @@ fn settings(findings: &Findings) -> Markup {
     }
     html! {
         div class="answer" {
-            (table(&by_setting::table(findings), TableAttrs::with_id("table-by-setting")))
+            (table(&by_setting::table(findings), Some("table-by-setting")))
             (bars("New partitions used after", &times))
         }
     }

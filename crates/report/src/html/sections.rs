@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::chart::placeholder;
 use super::inline_code::with_code;
-use super::table::{TableAttrs, more, table, truncated};
+use super::table::{more, table, truncated};
 use super::{Content, frame, overview};
 use crate::headline::Headline;
 use crate::sections::{SECTIONS, Section};
@@ -77,11 +77,11 @@ pub(super) fn chapters(
 
 fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup {
     match section {
-        Section::Table(_, id, build) => table(&build(content.findings), TableAttrs::with_id(id)),
+        Section::Table(_, id, build) => table(&build(content.findings), Some(id)),
         Section::Tables(_, build) => {
             html! {
                 @for (id, titled) in build(content.findings) {
-                    (table(&titled, TableAttrs::with_id(id)))
+                    (table(&titled, Some(id)))
                 }
             }
         }
@@ -166,7 +166,7 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
         ]);
     }
     html! {
-        (table(&Titled::new("Record and batch errors", rows), TableAttrs::with_id("table-errors")))
+        (table(&Titled::new("Record and batch errors", rows), Some("table-errors")))
         (more(omitted, "errors with lower counts"))
     }
 }

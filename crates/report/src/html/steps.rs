@@ -7,28 +7,17 @@ use maud::{Markup, html};
 
 use super::Content;
 use super::chart::placeholder;
-use super::table::{ROWS_MAX, TableAttrs, more, table};
+use super::table::{ROWS_MAX, more, table};
 use crate::text::steps::{self, is_listed};
 use chaos_analysis::findings::{Findings, StepFinding};
 use chaos_common::ordering::{CollectTree, Order};
-
-/// Gives each step's row an anchor, and highlights steps that did not succeed.
-const STEPS: TableAttrs = TableAttrs {
-    id: Some("table-steps"),
-    row_id: |row| (!row[0].is_empty()).then(|| format!("step-{}", row[0])),
-    row_class: |row| {
-        row.last()
-            .filter(|outcome| !outcome.is_empty() && *outcome != "done")
-            .map(|_| "bad")
-    },
-};
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
     let all = findings.steps.iter().filter(|step| is_listed(step)).count();
     html! {
-        (table(&steps::steps(findings, |step| shown.contains(&step.step)), STEPS))
+        (table(&steps::steps(findings, |step| shown.contains(&step.step)), Some("table-steps")))
         (more(all - shown.len(), "steps with shorter outages"))
         @if !content.series.outages.steps.is_empty() {
             (

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::inline_code::with_code;
-use crate::text::table::{Align, Titled};
+use crate::text::table::{Align, Cell, Titled, Tone};
 use chaos_common::digits::grouped;
 
 pub(crate) const ROWS_MAX: usize = 1_000;
@@ -12,32 +12,8 @@ const CELL_MAX: usize = 500;
 
 const INDENTS_MAX: usize = 3;
 
-#[derive(Clone, Copy)]
-pub(crate) struct TableAttrs {
-    pub(crate) id: Option<&'static str>,
-    pub(crate) row_id: fn(&[String]) -> Option<String>,
-    pub(crate) row_class: fn(&[String]) -> Option<&'static str>,
-}
-
-impl TableAttrs {
-    /// No attributes, for a table that occurs more than once on a page.
-    pub(crate) const NONE: Self = Self {
-        id: None,
-        row_id: |_| None,
-        row_class: |_| None,
-    };
-
-    /// Only a table `id`.
-    pub(crate) const fn with_id(id: &'static str) -> Self {
-        Self {
-            id: Some(id),
-            ..Self::NONE
-        }
-    }
-}
-
 /// Renders a table, or nothing if it has no rows.
-pub(crate) fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
+pub(crate) fn table(titled: &Titled, id: Option<&str>) -> Markup {
     let Titled {
         title,
         table,
@@ -55,7 +31,7 @@ pub(crate) fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
     html! {
         @if !table.rows().is_empty() {
             div class="scroll" tabindex="0" role="region" aria-label=(title) {
-                table class="figures" id=[attrs.id] {
+                table class="figures" id=[id] {
                     caption { (title) }
                     thead {
                         tr {
@@ -66,9 +42,9 @@ pub(crate) fn table(titled: &Titled, attrs: TableAttrs) -> Markup {
                     }
                     tbody {
                         @for row in table.rows().iter().take(ROWS_MAX) {
-                            tr id=[(attrs.row_id)(row)] class=[(attrs.row_class)(row)] {
+                            tr id=[&row.id] class=[(row.tone == Tone::Bad).then_some("bad")] {
                                 @for (position, at) in columns.iter().enumerate() {
-                                    (cell(&row[*at], class(*at), position == 0))
+                                    (cell(&row.cells[*at], class(*at), position == 0))
                                 }
                             }
                         }
@@ -94,26 +70,26 @@ pub(crate) fn more(omitted: usize, what: &str) -> Markup {
     }
 }
 
-fn cell(text: &str, class: &str, is_first: bool) -> Markup {
-    let shown = truncated(text.trim_start());
+fn cell(cell: &Cell, class: &str, is_first: bool) -> Markup {
     let mut class = class.to_owned();
-    if shown == "unknown" {
-        class.push_str(" unknown");
+    class += match cell.tone {
+        Tone::Plain => "",
+        Tone::Good => " met",
+        Tone::Bad => " bad",
+        Tone::Unknown => " unknown",
+    };
+    if cell.depth > 0 {
+        class += &format!(" indent-{}", cell.depth.min(INDENTS_MAX));
     }
-    if let Some(depth) = depth(text) {
-        class.push_str(&format!(" indent-{depth}"));
-    }
+    let content = html! {
+        (truncated(&cell.text))
+        @if !cell.detail.is_empty() { span class="about-figure" { (cell.detail) } }
+    };
     html! {
         @if is_first {
-            th scope="row" class=(class) { (shown) }
-        } @else { td class=(class) { (shown) } }
+            th scope="row" class=(class) { (content) }
+        } @else { td class=(class) { (content) } }
     }
-}
-
-/// A cell's indentation level, at two spaces per level; `None` if it is not indented.
-fn depth(text: &str) -> Option<usize> {
-    let spaces = text.len() - text.trim_start_matches(' ').len();
-    (spaces > 1).then(|| (spaces / 2).min(INDENTS_MAX))
 }
 
 /// Truncates text to `CELL_MAX` characters and marks the cut with dots.
@@ -127,27 +103,27 @@ pub(crate) fn truncated(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::table::Table;
+    use crate::text::table::{Row, Table};
 
     #[test]
-    fn only_cells_with_leading_spaces_are_indented() {
+    fn only_the_type_of_a_cell_decides_how_it_looks() {
         let mut rows = Table::new(&["step", "<what"]);
-        for (step, what) in [
-            ("1", "rolling all"),
-            ("2", "  kill 1"),
-            ("12", "    wait"),
-            ("3", "                    "),
-        ] {
-            rows.row([step.to_owned(), format!("{what}x")]);
+        rows.row(["1".to_owned(), "  unknown".to_owned()]);
+        for (depth, tone) in [(1, Tone::Plain), (9, Tone::Bad)] {
+            let what = Cell {
+                depth,
+                ..Cell::with_tone("kill", tone)
+            };
+            rows.push(Row {
+                cells: vec![Cell::default(), what],
+                ..Row::default()
+            });
         }
-        let html = table(&Titled::new("Steps", rows), TableAttrs::NONE).into_string();
+        let html = table(&Titled::new("Steps", rows), None).into_string();
         for cell in [
-            "<tr><th scope=\"row\" class=\"number\">1</th><td class=\"text\">rolling \
-             allx</td></tr>",
-            "<tr><th scope=\"row\" class=\"number\">2</th><td class=\"text indent-1\">kill \
-             1x</td></tr>",
-            "<td class=\"text indent-2\">waitx</td>",
-            "<td class=\"text indent-3\">x</td>",
+            "<th scope=\"row\" class=\"number\">1</th><td class=\"text\">  unknown</td>",
+            "<td class=\"text indent-1\">kill</td>",
+            "<td class=\"text bad indent-3\">kill</td>",
         ] {
             assert!(html.contains(cell), "{cell} is not in {html}");
         }

@@ -44,6 +44,6 @@ fn case(cell: &FaultCoverage) -> Case<'_> {
     };
     (
         &cell.description,
-        kind.map(|kind| (kind, super::html::result_label(cell.result).to_owned())),
+        kind.map(|kind| (kind, super::layout::result_label(cell.result).to_owned())),
     )
 }

@@ -1,22 +1,17 @@
-//! The result of `chaos hunt` as text, HTML and JUnit XML.
+//! The result of `chaos hunt` as a document and as JUnit XML.
 
 mod diagram;
-mod html;
 mod junit;
+mod layout;
 mod problems;
 
 use std::path::Path;
 
-pub use self::html::html;
 pub use self::junit::junit;
+pub use self::layout::document;
 pub use self::problems::Problems;
-use super::problem::{Detail, block_lines, indented};
-use super::text::style::Style;
-use chaos_common::digits::{capitalize, counted, listed, shell_quote};
+use chaos_common::digits::{counted, listed, shell_quote};
 use chaos_hunt::{FaultResult, Finding, Summary};
-
-/// That of a problem's observations.
-const INDENT: usize = 10;
 
 pub fn trial_folder(number: u32) -> String {
     format!("trials/{number}")
@@ -36,7 +31,7 @@ fn time(ms: u64) -> String {
     }
 }
 
-/// `Found 1 problem in 8 trials (3 min), with 41 % of the faults tried; the rest would take about 6
+/// `found 1 problem in 8 trials (3 min), with 41 % of the faults tried; the rest would take about 6
 /// min`.
 fn headline(summary: &Summary) -> String {
     let counts = [
@@ -74,9 +69,9 @@ fn headline(summary: &Summary) -> String {
     let took = time(summary.duration_ms);
     let opening = if summary.is_out_of_time {
         let left = counted(summary.single_faults_left, "single fault");
-        format!("Ran out of time with {left} left, so the verdict is UNKNOWN. Found")
+        format!("ran out of time with {left} left; found")
     } else {
-        "Found".to_owned()
+        "found".to_owned()
     };
     format!(
         "{opening} {found} in {trials} ({took}), {tried}{}",
@@ -130,78 +125,6 @@ fn command(finding: &Finding, folder: &Path) -> String {
         "chaos run {} --allow-exec",
         shell_quote(&folder.join(&finding.plan).display().to_string())
     )
-}
-
-pub fn text(summary: &Summary, problems: &Problems, folder: &Path, colour: bool) -> String {
-    let style = Style { colour };
-    let block = |finding: &Finding| {
-        let problem = problems.of(finding).into_iter();
-        let lines = problem.flat_map(|problem| {
-            indented("", &capitalize(&problem.effect), INDENT)
-                .chain(block_lines(problem, Detail::BRIEF))
-        });
-        Vec::from_iter(lines.chain([format!(
-            "{:INDENT$}{}  {}",
-            "",
-            repeats(finding),
-            command(finding, folder)
-        )]))
-    };
-    let mut lines = vec![style.heading(&headline(summary))];
-    for (finding, number) in summary.findings.iter().zip(1..) {
-        lines.push(format!(
-            "{number:<2} {}  {}",
-            style.verdict(finding.verdict),
-            finding.description
-        ));
-        lines.extend(block(finding));
-        if !finding.also.is_empty() {
-            lines.push(format!(
-                "{:INDENT$}The report lists {} with this symptom.",
-                "",
-                counted(finding.also.len(), "other fault")
-            ));
-        }
-    }
-    for finding in &summary.unconfirmed {
-        lines.push(format!(
-            "{}  {}",
-            style.warning("Unconfirmed"),
-            finding.description
-        ));
-        lines.extend(block(finding));
-    }
-    lines.push(String::new());
-    lines.push(format!(
-        "{}: {}",
-        style.verdict(summary.verdict),
-        coverage(summary)
-    ));
-    lines.extend(
-        summary
-            .reasons
-            .iter()
-            .map(|reason| format!("Reason: {reason}")),
-    );
-    lines.extend(
-        summary
-            .warnings
-            .iter()
-            .map(|warning| style.warning(&format!("Warning: {warning}"))),
-    );
-    lines.extend(
-        summary
-            .remarks
-            .iter()
-            .map(|remark| format!("Note: it {remark}")),
-    );
-    lines.extend(
-        summary
-            .not_judged
-            .iter()
-            .map(|what| format!("Not judged: {what}")),
-    );
-    lines.join("\n") + "\n"
 }
 
 #[cfg(test)]

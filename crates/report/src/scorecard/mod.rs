@@ -2,7 +2,7 @@
 //! more runs.
 //!
 //! ```text
-//! run.json -> input (one run) -> score, problems (all runs) -> tables -> text, Markdown, html
+//! run.json -> input (one run) -> score, problems (all runs) -> tables, layout -> document
 //!                                                           \-> junit, JSON
 //! ```
 //!
@@ -10,14 +10,13 @@
 //! characters and absolute paths. Called by `cli`.
 
 pub mod gate;
-mod html;
 mod input;
 mod junit;
+mod layout;
 mod problems;
 mod score;
 mod stored;
 mod tables;
-mod text;
 
 #[cfg(test)]
 #[path = "../../../../tools/generated.rs"]
@@ -30,6 +29,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 pub use self::input::Run;
+pub use self::layout::PLAN;
 use chaos_analysis::apps::exposure::Exposure;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::input::{Run, RunFile};
 use super::score::sanitize;
 use super::{FAULTS, Scorecard};
-use crate::problem::{connective, without_flow};
+use crate::problem::without_flow;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::{Kind, Problem, ProblemObservation};
 use chaos_common::digits::{grouped, joined};
@@ -138,19 +138,14 @@ fn published(problem: &Problem) -> Problem {
 }
 
 impl SuiteProblem {
-    /// The table of outages has the other kinds, and the findings have crashes and client bugs with
-    /// their own details.
+    /// The table has every outage, so only one with a fix needs a block. The findings have client
+    /// bugs with their counts of runs.
     pub(super) fn has_block(&self) -> bool {
-        matches!(
-            self.problem.kind,
-            Kind::Lost
-                | Kind::Failed
-                | Kind::Hang
-                | Kind::Reordered
-                | Kind::Duplicated
-                | Kind::NotMet
-                | Kind::Shortfall
-        )
+        match self.problem.kind {
+            Kind::Outage => self.problem.fixes.iter().any(|fix| fix.mechanism.is_some()),
+            Kind::ClientBug | Kind::Deleted | Kind::LoggedErrors | Kind::Warnings => false,
+            _ => true,
+        }
     }
 
     /// The problem with its faults in place of its step, and with its run if there are several.
@@ -182,10 +177,13 @@ impl SuiteProblem {
 
 impl Scorecard {
     pub(super) fn blocks(&self) -> Vec<Problem> {
-        self.problems
-            .iter()
-            .filter(|problem| problem.has_block())
-            .map(|problem| problem.block(self.runs.len()))
+        // The first line has the effect of the first problem.
+        let problems = self.problems.iter().enumerate();
+        let shown = problems.filter(|(at, listed)| {
+            listed.has_block() || (*at == 0 && listed.problem.kind != Kind::ClientBug)
+        });
+        shown
+            .map(|(_, listed)| listed.block(self.runs.len()))
             .collect()
     }
 
@@ -222,16 +220,5 @@ impl Scorecard {
             .iter()
             .filter_map(|app| Some((app.name.as_str(), app.to_check.as_deref()?)));
         without_flow(unchecked).filter(|_| self.verdict == Verdict::Pass)
-    }
-
-    /// Such as ``FAIL: `app` lost 118 of 1,842 records``, without the verdict.
-    pub(super) fn after_verdict(&self) -> String {
-        let worst = self
-            .worst()
-            .map(|worst| format!("{} {worst}", connective(self.verdict)));
-        match self.unchecked_losses() {
-            Some(remark) => format!("{}; {remark}", worst.unwrap_or_default()),
-            None => worst.unwrap_or_default(),
-        }
     }
 }

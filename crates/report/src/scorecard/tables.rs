@@ -2,14 +2,14 @@
 
 use super::{AppScore, BugScore, FaultScore, Scorecard};
 use crate::text::apps::NOT_CHECKED;
-use crate::text::table::{Table, Titled};
+use crate::text::table::{Cell, Row, Table, Titled, Tone};
 use chaos_analysis::apps::exposure::Exposure;
 use chaos_analysis::count::Count;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;
 use chaos_common::digits::{grouped, joined, moment_ms, span_ms};
 
-pub(super) const OUTAGES: &str = "Longest outage by fault";
+const OUTAGES: &str = "Longest outage by fault";
 
 const UNKNOWN: &str = "unknown";
 
@@ -54,12 +54,22 @@ impl Scorecard {
             table.column(fault.name.to_owned());
         }
         for app in &self.apps {
-            let cells = app.faults.iter().map(|cell| cell.summary(app.trusted_runs));
-            table.row(
-                [app.name.clone(), app.verdict.word().to_owned()]
-                    .into_iter()
-                    .chain(cells),
-            );
+            let verdict = match tone(Some(app.verdict)) {
+                Tone::Plain => Tone::Good,
+                other => other,
+            };
+            let mut cells = vec![
+                Cell::from(app.name.clone()),
+                Cell::with_tone(app.verdict.word(), verdict),
+            ];
+            cells.extend(app.faults.iter().map(|fault| Cell {
+                detail: fault.detail(app.trusted_runs),
+                ..Cell::with_tone(fault.summary(app.trusted_runs), tone(fault.verdict))
+            }));
+            table.push(Row {
+                cells,
+                ..Row::default()
+            });
         }
         Titled::new(OUTAGES, table)
     }
@@ -149,13 +159,15 @@ impl Scorecard {
                     && listed.problem.concerns(&app.name)
             });
             let failures = if has_block { &[] } else { &app.failures[..] };
-            let all = bugs.chain(app.early_failure()).chain(
-                app.crashes
-                    .iter()
-                    .chain(failures)
-                    .chain(&app.unknown)
-                    .cloned(),
-            );
+            // A block has the crash of the worst run.
+            let crashes = if has_block && self.runs.len() == 1 {
+                &[]
+            } else {
+                &app.crashes[..]
+            };
+            let all = bugs
+                .chain(app.early_failure())
+                .chain(crashes.iter().chain(failures).chain(&app.unknown).cloned());
             lines.extend(all.map(|line| format!("{}: {line}", app.name)));
         }
         lines
@@ -249,6 +261,14 @@ impl FaultScore {
             }
         }
         parts.join(", ")
+    }
+}
+
+fn tone(verdict: Option<Verdict>) -> Tone {
+    match verdict {
+        Some(Verdict::Pass) => Tone::Plain,
+        Some(Verdict::Fail | Verdict::Hang) => Tone::Bad,
+        _ => Tone::Unknown,
     }
 }
 

@@ -116,11 +116,15 @@ fn outages_are_medians_and_unknown_counts_stay_unknown() {
         "app|sarama 1.0||1,200||unknown|0|unknown|9|none"
     );
     assert!(
-        scorecard.html().contains("9.00 s to 30.0 s")
-            && scorecard.html().contains("href=\"run-3/report.html\"")
+        scorecard.document(None).html().contains("9.00 s to 30.0 s")
+            && scorecard
+                .document(None)
+                .html()
+                .contains("href=\"run-3/report.html\"")
     );
     assert!(
         scorecard
+            .document(None)
             .markdown()
             .contains("Kafka 4.3.0, 3 runs, 2 cores, Test CPU")
     );
@@ -200,9 +204,9 @@ fn every_format_names_the_option_that_checks_losses() {
     }]);
     let scorecard = score(&[run]);
     for text in [
-        scorecard.text(false),
-        scorecard.markdown(),
-        scorecard.html(),
+        scorecard.document(None).text(false),
+        scorecard.document(None).markdown(),
+        scorecard.document(None).html(),
         scorecard.junit(),
     ] {
         assert!(
@@ -277,7 +281,11 @@ fn a_bug_without_harm_fails_only_a_strict_suite() {
         let scorecard = score(&[run.clone(), run]);
         assert_eq!((scorecard.verdict(), junit_counts(&scorecard)), expected);
         assert_eq!(
-            scorecard.text(false).matches("no Metadata request").count(),
+            scorecard
+                .document(None)
+                .text(false)
+                .matches("no Metadata request")
+                .count(),
             1
         );
     }
@@ -491,7 +499,10 @@ fn reasons_void_only_what_they_concern() {
             expected,
             "{code}"
         );
-        assert!(scorecard.text(false).contains(reason), "{code}");
+        assert!(
+            scorecard.document(None).text(false).contains(reason),
+            "{code}"
+        );
     }
 }
 
@@ -527,9 +538,9 @@ fn hostile_text_stays_text_in_every_format() {
         json!([{"at_ms": 0, "code": 1, "is_crash": true, "last_output": [hostile]}]);
     let scorecard = score(&[run]);
     for text in [
-        scorecard.text(false),
-        scorecard.markdown(),
-        scorecard.html(),
+        scorecard.document(None).text(false),
+        scorecard.document(None).markdown(),
+        scorecard.document(None).html(),
         scorecard.junit(),
         scorecard.json().unwrap(),
     ] {
@@ -539,10 +550,12 @@ fn hostile_text_stays_text_in_every_format() {
         );
     }
     assert!(
-        !scorecard.html().contains("<img src=x") && !scorecard.markdown().contains("<img src=x>")
+        !scorecard.document(None).html().contains("<img src=x")
+            && !scorecard.document(None).markdown().contains("<img src=x>")
     );
     assert!(
         scorecard
+            .document(None)
             .text(false)
             .lines()
             .all(|line| line.chars().count() <= 120)
@@ -567,8 +580,18 @@ fn absolute_paths_lose_their_directories() {
 #[test]
 fn the_acks_of_all_runs_are_shown() {
     let runs = [1, -1].map(|acks| with_app(run(), "acks", json!([acks])));
-    assert!(score(&runs).markdown().contains("| sarama 1.0 | all, 1 |"));
-    assert!(!score(&[run()]).markdown().contains("| acks |"));
+    assert!(
+        score(&runs)
+            .document(None)
+            .markdown()
+            .contains("| sarama 1.0 | all, 1 |")
+    );
+    assert!(
+        !score(&[run()])
+            .document(None)
+            .markdown()
+            .contains("| acks |")
+    );
 }
 
 #[test]
@@ -606,7 +629,13 @@ fn the_published_page_matches_its_data() {
         std::fs::read_to_string(path("../../examples/scorecard-introduction.md")).unwrap();
     super::generated::assert_current(
         &path("README.md"),
-        &(introduction + scorecard.markdown().split_once('\n').unwrap().1),
+        &(introduction
+            + scorecard
+                .document(None)
+                .markdown()
+                .split_once('\n')
+                .unwrap()
+                .1),
     );
 }
 
@@ -641,7 +670,7 @@ fn the_loss_of_a_flow_leads_and_has_one_count_under_its_faults() {
         let scorecard = score(std::slice::from_ref(&lossy));
         assert_eq!(row(&scorecard), "FAIL|0|lost 59|0|0|0|0|lost 59|0");
         assert_eq!(scorecard.apps[0].lost, Some(118));
-        let text = scorecard.text(false);
+        let text = scorecard.document(None).text(false);
         assert!(
             text.starts_with(
                 "FAIL: `app` lost 118 records\n          59 during `kill`, 59 during `error`\n"
@@ -650,17 +679,23 @@ fn the_loss_of_a_flow_leads_and_has_one_count_under_its_faults() {
         );
         assert!(
             scorecard
+                .document(None)
                 .markdown()
                 .lines()
                 .next()
                 .unwrap()
                 .ends_with("lost 118 records")
-                && scorecard.html().contains("lost 118 records")
+                && scorecard.document(None).html().contains("lost 118 records")
         );
         // The two faults, and the case of lost records.
         assert_eq!(junit_counts(&scorecard), [11, 3, 0, 0]);
         let gated = super::gate::subjects(&[Run::parse(1, &lossy.to_string()).unwrap()]);
         assert_eq!(gated[0].values[&("records.lost", String::new())], [118.0]);
     }
-    assert!(score(&[run()]).text(false).starts_with("PASS\n"));
+    assert!(
+        score(&[run()])
+            .document(None)
+            .text(false)
+            .starts_with("PASS\n")
+    );
 }

@@ -2,7 +2,7 @@
 
 use super::consumer_groups::known;
 use super::head::or_dash;
-use super::table::{Table, Titled};
+use super::table::{Cell, Row, Table, Titled, Tone};
 use chaos_analysis::account::Account;
 use chaos_analysis::apps::model::{App, Timed};
 use chaos_analysis::count::Count;
@@ -298,7 +298,21 @@ pub(crate) fn overview(findings: &Findings) -> Table {
     }
     rows.order_by_key(|(verdict, ..)| *verdict == Verdict::Pass);
     for (verdict, name, cells) in rows {
-        table.row([name, verdict.word().to_owned()].into_iter().chain(cells));
+        let has_problem = findings
+            .problems
+            .iter()
+            .any(|problem| problem.concerns(&name));
+        let tone = if verdict == Verdict::Pass && !has_problem {
+            Tone::Good
+        } else {
+            Tone::Plain
+        };
+        let cells = [name, verdict.word().to_owned()].into_iter().chain(cells);
+        table.push(Row {
+            cells: cells.map(Cell::from).collect(),
+            tone,
+            id: None,
+        });
     }
     table
 }

@@ -1,6 +1,6 @@
 //! The tables of steps and their outages.
 
-use super::table::{Table, Titled};
+use super::table::{Cell, Row, Table, Titled, Tone};
 use chaos_analysis::findings::{Findings, OutageMetrics, StepFinding};
 use chaos_common::digits::{grouped, moment_ms, span_ms};
 
@@ -33,18 +33,22 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
             step.outages.iter().map(Some).collect()
         };
         for (at, outage) in groups.into_iter().enumerate() {
-            let mut row: Vec<String> = if at == 0 {
-                leading.to_vec()
-            } else {
-                vec![String::new(); leading.len()]
-            };
-            row.extend(outage_cells(outage, findings.groups.len() > 1));
-            row.push(if at == 0 {
-                outcome(step)
-            } else {
-                String::new()
-            });
-            table.row(row);
+            let mut row = Row::default();
+            if at == 0 {
+                row.id = Some(format!("step-{}", step.step));
+                if step.outcome.as_deref() != Some("done") {
+                    row.tone = Tone::Bad;
+                }
+                row.cells.extend(leading.clone().map(Cell::from));
+                row.cells[2].depth = depth(findings, step);
+            }
+            row.cells.resize(leading.len(), Cell::default());
+            let outage = outage_cells(outage, findings.groups.len() > 1);
+            row.cells.extend(outage.into_iter().map(Cell::from));
+            if at == 0 {
+                row.cells.push(outcome(step).into());
+            }
+            table.push(row);
         }
     }
     let notes = notes(findings).map(str::to_owned).collect();
@@ -63,11 +67,7 @@ fn step_cells(findings: &Findings, step: &StepFinding) -> [String; 4] {
     let round = step
         .round
         .map_or_else(String::new, |round| format!("round {round}: "));
-    let what = format!(
-        "{}{round}{}",
-        "  ".repeat(depth(findings, step)),
-        step_label(findings, step)
-    );
+    let what = format!("{round}{}", step_label(findings, step));
     let controller = match step.was_controller {
         Some(true) => "active",
         Some(false) => "no",

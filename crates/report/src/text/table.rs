@@ -40,10 +40,61 @@ impl Titled {
     }
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Tone {
+    #[default]
+    Plain,
+    Good,
+    Bad,
+    Unknown,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cell {
+    pub(crate) text: String,
+    pub(crate) tone: Tone,
+    /// Its level below the row that it is a part of.
+    pub(crate) depth: usize,
+    /// Only HTML has room for it.
+    pub(crate) detail: String,
+}
+
+impl From<String> for Cell {
+    fn from(text: String) -> Self {
+        Self {
+            text,
+            ..Self::default()
+        }
+    }
+}
+
+impl Cell {
+    pub(crate) fn with_tone(text: impl Into<String>, tone: Tone) -> Self {
+        Self {
+            tone,
+            ..Self::from(text.into())
+        }
+    }
+
+    /// With its depth as spaces.
+    pub(crate) fn indented(&self) -> String {
+        INDENT.repeat(self.depth) + &self.text
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Row {
+    /// One for each column.
+    pub(crate) cells: Vec<Cell>,
+    pub(crate) tone: Tone,
+    /// Its anchor in HTML.
+    pub(crate) id: Option<String>,
+}
+
 #[derive(Debug)]
 pub struct Table {
     columns: Vec<(Cow<'static, str>, Align)>,
-    rows: Vec<Vec<String>>,
+    rows: Vec<Row>,
     width: usize,
 }
 
@@ -77,21 +128,23 @@ impl Table {
 
     /// Adds a row; missing cells are empty.
     pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        let mut row: Vec<String> = cells.into_iter().collect();
-        row.resize(self.columns.len(), String::new());
+        self.push(Row {
+            cells: cells.into_iter().map(Cell::from).collect(),
+            ..Row::default()
+        });
+    }
+
+    pub(crate) fn push(&mut self, mut row: Row) {
+        row.cells.resize(self.columns.len(), Cell::default());
         self.rows.push(row);
     }
 
-    /// Removes the matching rows and returns their number, unless they are fewer than `min`, or
-    /// all.
-    pub(crate) fn remove_rows(
-        &mut self,
-        is_match: impl Fn(&[String]) -> bool,
-        min: usize,
-    ) -> usize {
-        let count = self.rows.iter().filter(|row| is_match(row)).count();
+    /// Removes the rows with this tone and returns their number, unless they are fewer than `min`,
+    /// or all.
+    pub(crate) fn remove_rows(&mut self, tone: Tone, min: usize) -> usize {
+        let count = self.rows.iter().filter(|row| row.tone == tone).count();
         if (min..self.rows.len()).contains(&count) {
-            self.rows.extract_if(.., |row| is_match(row)).count()
+            self.rows.extract_if(.., |row| row.tone == tone).count()
         } else {
             0
         }
@@ -101,14 +154,13 @@ impl Table {
         &self.columns
     }
 
-    /// Rows in order, each with a cell per column.
-    pub(crate) fn rows(&self) -> &[Vec<String>] {
+    pub(crate) fn rows(&self) -> &[Row] {
         &self.rows
     }
 
     pub(crate) fn used_columns(&self) -> Vec<usize> {
         (0..self.columns.len())
-            .filter(|at| self.rows.iter().any(|row| !row[*at].is_empty()))
+            .filter(|at| self.rows.iter().any(|row| !row.cells[*at].text.is_empty()))
             .collect()
     }
 
@@ -129,7 +181,8 @@ impl Table {
                 .map(|line| style.faint(line)),
         );
         for row in &self.rows {
-            lines.extend(self.row_lines(row, &widths));
+            let cells = Vec::from_iter(row.cells.iter().map(Cell::indented));
+            lines.extend(self.row_lines(&cells, &widths));
         }
         lines
     }
@@ -140,7 +193,7 @@ impl Table {
             let widest = self
                 .rows
                 .iter()
-                .map(|row| measure_text_width(&row[at]))
+                .map(|row| measure_text_width(&row.cells[at].indented()))
                 .max()
                 .unwrap_or(0);
             (widest > 0).then(|| widest.max(measure_text_width(title)))

@@ -8,7 +8,7 @@ use crate::compare::text::permutation_note;
 use crate::html::bars::{Bar, bars};
 use crate::html::head::{badge, warning_count};
 use crate::html::inline_code::with_code;
-use crate::html::table::{TableAttrs, more, table, truncated};
+use crate::html::table::{more, table, truncated};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::compare::results::{Basis, ComparisonFindings, Drift, DriftFinding};
 use chaos_analysis::compare::values::value;
@@ -108,7 +108,7 @@ pub(super) fn overview(overview: &Overview<'_>) -> Markup {
     let titled = Titled::new("What differs", overview.table(VARIANTS_MAX));
     html! {
         div class="answer" {
-            (table(&titled, TableAttrs::with_id("table-overview")))
+            (table(&titled, Some("table-overview")))
             div { @for figure in figures { (chart(figure)) } }
         }
         @for note in overview.audit().iter().chain(&overview.notes) {
@@ -125,7 +125,7 @@ pub(super) fn findings(findings: &ComparisonFindings) -> Markup {
             p class="sentence" { (truncated(sentence)) }
         }
         (more(findings.summary.len().saturating_sub(SENTENCES_MAX), "sentences"))
-        (table(&titled, TableAttrs::with_id("table-drift")))
+        (table(&titled, Some("table-drift")))
     }
 }
 

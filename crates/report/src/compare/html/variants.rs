@@ -6,7 +6,7 @@ use super::VARIANTS_MAX;
 use crate::compare::json::{MedianEstimate, curve as points};
 use crate::compare::text::used_runs;
 use crate::html::chart::placeholder;
-use crate::html::table::{TableAttrs, more, table};
+use crate::html::table::{more, table};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::compare::results::{ComparisonFindings, VariantFinding};
 use chaos_analysis::compare::runs::Unit;
@@ -35,7 +35,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
         (
             table(
                 &Titled::new("Settings and runs; the first variant is the baseline", rows),
-                TableAttrs::with_id("table-cells")
+                Some("table-cells")
             )
         )
         (more_variants(findings))
@@ -126,7 +126,7 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
                     "compare.json"
                 )
             )
-            (table(&Titled::new("Medians over runs", rows), TableAttrs::with_id("table-curve")))
+            (table(&Titled::new("Medians over runs", rows), Some("table-curve")))
             (more_variants(findings))
         }
     }

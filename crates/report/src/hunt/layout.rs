@@ -1,4 +1,4 @@
-//! `hunt.html`: the findings, and a map of the APIs against the faults. It needs no scripts.
+//! The order of a hunt's parts, in every format, and its map of the APIs against the faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,71 +7,73 @@ use maud::{Markup, html};
 
 use super::diagram::diagram;
 use super::{Problems, command, coverage, headline, repeats, trial_folder};
-use crate::html::frame::static_page;
-use crate::html::head::{badge, warning_count};
-use crate::html::inline_code::{self, list, with_code};
-use crate::html::problems::block;
-use chaos_analysis::problems::Problem;
+use crate::document::{Block, Document, ListKind, Section, Statement};
+use crate::html::inline_code::list;
+use chaos_common::digits::{capitalize, counted};
 use chaos_common::ordering::CollectTree;
 use chaos_hunt::{FaultCoverage, FaultResult, Finding, Summary};
 
-pub fn html(summary: &Summary, problems: &Problems, folder: &Path) -> String {
-    let all = |findings: &[Finding]| {
-        html! {
-            @for (found, number) in findings.iter().zip(1..) {
-                (finding(found, problems.of(found), number, folder))
-            }
-        }
-    };
-    let notes: Vec<String> = summary
-        .remarks
-        .iter()
-        .map(|note| format!("The application {note}."))
-        .collect();
-    let header = html! {
-        h1 { "Hunt" }
-        (badge(summary.verdict))
-        p class="worst" { (headline(summary)) }
-        (warning_count(summary.warnings.len()))
-        p class="facts" { (coverage(summary)) ". Seed " (summary.seed) "." }
-    };
-    let overview = html! {
-        (list("lines", &summary.reasons))
-        (all(&summary.findings))
-        @if !summary.unconfirmed.is_empty() { h2 { "Unconfirmed" } (all(&summary.unconfirmed)) }
-        (map(&summary.coverage))
-    };
-    let sections = vec![
-        ("overview", "Overview", overview),
-        ("warnings", "Warnings", list("lines", &summary.warnings)),
-        ("notes", "Notes", list("lines", &notes)),
-        (
-            "not-judged",
-            "Not judged from the wire",
-            list("lines", &summary.not_judged),
-        ),
-    ];
-    static_page(
-        format!("Hunt: {}", summary.verdict.word()),
-        header,
-        sections,
-        None,
-    )
+pub fn document(summary: &Summary, problems: &Problems, folder: &Path) -> Document {
+    let reasons = summary.reasons.iter();
+    let mut overview = Vec::from_iter(reasons.map(|reason| Block::Paragraph(capitalize(reason))));
+    for (found, number) in summary.findings.iter().zip(1..) {
+        let verdict = found.verdict.word();
+        let heading = format!("{number}. {verdict}: {}", found.description);
+        overview.push(Block::Heading(heading));
+        overview.extend(finding(found, problems, folder));
+    }
+    for found in &summary.unconfirmed {
+        overview.push(Block::Heading(format!(
+            "Unconfirmed: {}",
+            found.description
+        )));
+        overview.extend(finding(found, problems, folder));
+    }
+    overview.push(Block::Figure(map(&summary.coverage)));
+    let remarks = summary.remarks.iter();
+    let notes = remarks.map(|note| format!("The application {note}."));
+    Document {
+        name: "Hunt",
+        verdict: summary.verdict,
+        statement: Some(Statement::Answer(headline(summary))),
+        qualifier: None,
+        about: format!("{}. Seed {}.", coverage(summary), summary.seed),
+        sections: vec![
+            Section::new("overview", "Overview", overview),
+            Section::list(
+                "warnings",
+                "Warnings",
+                ListKind::Warnings,
+                summary.warnings.clone(),
+            ),
+            Section::list("notes", "Notes", ListKind::Plain, notes.collect()),
+            Section::list(
+                "not-judged",
+                "Not judged from the wire",
+                ListKind::Plain,
+                summary.not_judged.clone(),
+            ),
+        ],
+    }
 }
 
-fn finding(finding: &Finding, problem: Option<&Problem>, number: u32, folder: &Path) -> Markup {
-    html! {
-        h3 { (number) ". " (finding.verdict.word()) ": " (finding.description) }
-        @if let Some(problem) = problem { (block(problem, true, &html! {})) } @else {
-            p { (with_code(&finding.detail)) "." }
-        }
+fn finding(finding: &Finding, problems: &Problems, folder: &Path) -> [Block; 4] {
+    let problem = match problems.of(finding) {
+        Some(problem) => Block::Problem(Box::new(problem.clone()), Markup::default()),
+        None => Block::Paragraph(format!("{}.", finding.detail)),
+    };
+    let mut repeats = repeats(finding);
+    if !finding.also.is_empty() {
+        let others = counted(finding.also.len(), "other fault");
+        repeats += &format!(" The report lists {others} with this symptom.");
+    }
+    let evidence = html! {
         p {
-            (repeats(finding)) " See the "
+            "See the "
             a href={
                 (trial_folder(finding.trial)) "/report.html"
             } { "report of trial " (finding.trial) } "."
         }
-        (inline_code::command(&command(finding, folder)))
         @if !finding.also.is_empty() {
             p { "The same symptom was also seen after:" } (list("lines", &finding.also))
         }
@@ -83,7 +85,13 @@ fn finding(finding: &Finding, problem: Option<&Problem>, number: u32, folder: &P
                 }
             }
         }
-    }
+    };
+    [
+        problem,
+        Block::Paragraph(repeats),
+        Block::Command(command(finding, folder)),
+        Block::Figure(evidence),
+    ]
 }
 
 pub(super) fn result_label(result: FaultResult) -> &'static str {
