@@ -1,6 +1,7 @@
 //! The rules about the source that Cargo and the compiler cannot enforce. They read it as text, with
 //! comments and literals blanked.
 
+mod cycles;
 mod paths;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -68,6 +69,16 @@ fn the_modules_of_a_crate_import_in_one_direction() {
         }
     }
     assert_eq!(violations, [""; 0]);
+}
+
+/// The proxy must see what a client sees, and not a view that the built-in producer keeps.
+#[test]
+fn the_wire_and_the_proxy_do_not_use_the_metadata_of_the_producer() {
+    let files = files(&["crates/kafka/src/wire", "crates/kafka/src/proxy"]);
+    assert!(!files.is_empty());
+    for (file, text) in &files {
+        assert!(!text.contains("chaos_metadata"), "{}", file.display());
+    }
 }
 
 fn imports_from(modules: &[&str], text: &str) -> Vec<String> {

@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use chaos_analysis::Analysis;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
+use chaos_analysis::{Analysis, Findings};
 use chaos_model::ProducerSpec;
 use chaos_plan::Scenario;
 use chaos_recording::event::{Event, RunStarted};

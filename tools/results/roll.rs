@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context as _;
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::layers::results::SegmentFinding;
 use chaos_recording::layer_events::Layer;
 use serde::{Deserialize, Serialize};

@@ -6,8 +6,9 @@
 
 use serde::Serialize;
 
-use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
+use super::findings::{ExpectationFinding, Quantiles, Verdict};
 use super::verdict::Class;
+use crate::Findings;
 use chaos_common::digits::grouped;
 use chaos_common::ordering::CollectTree;
 

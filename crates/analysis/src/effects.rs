@@ -296,17 +296,8 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
     } else {
         0
     };
-    // The audit and the check of skipped records judge what they have found.
-    let lost_otherwise = flow_apps()
-        .map(|app| {
-            app.audit
-                .lost
-                .unwrap_or(0)
-                .max(app.skipped_on_wire().at_least)
-        })
-        .max();
     if let Some(from) = &from
-        && unexplained > lost_otherwise.unwrap_or(0)
+        && unexplained > lost_otherwise(flow_apps())
     {
         unknown.push(format!(
             "{} had no output, which can be a filter or a loss; if each must have one, add {}",
@@ -322,6 +313,72 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
         && is_unrelated_to_steps(&findings, incidents);
     let findings = attribute(findings, &apps, incidents, all_apps);
     let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);
+    let (broken_kinds, broken) =
+        broken_guarantees(&counts, may_be_filter, is_exactly_once, keeps_order);
+    let verdict = match (broken.is_empty(), unknown.is_empty() && unchecked.is_none()) {
+        (false, _) => Verdict::Fail,
+        (true, false) => Verdict::Unknown,
+        (true, true) => Verdict::Pass,
+    };
+    let guarantee = guarantee_name(is_exactly_once);
+    let summary = format!(
+        "{name} ({guarantee}{}): {}{}{}",
+        if is_inferred { ", inferred" } else { "" },
+        verdict.word(),
+        counts_text(&counts, is_lag, from.is_some()),
+        unchecked.unwrap_or_default()
+    );
+    Flow {
+        name,
+        from,
+        to,
+        dead_letter,
+        guarantee,
+        is_exactly_once,
+        is_inferred,
+        unexplained,
+        is_incomplete,
+        verdict,
+        apps,
+        counts,
+        latency,
+        findings,
+        broken,
+        broken_kinds,
+        may_be_filter,
+        unknown,
+        summary,
+        took_ms,
+    }
+}
+
+fn guarantee_name(is_exactly_once: bool) -> &'static str {
+    if is_exactly_once {
+        "exactly-once"
+    } else {
+        "at-least-once"
+    }
+}
+
+/// The audit and the check of skipped records judge what they have found.
+fn lost_otherwise<'a>(apps: impl Iterator<Item = &'a App>) -> u64 {
+    apps.map(|app| {
+        app.audit
+            .lost
+            .unwrap_or(0)
+            .max(app.skipped_on_wire().at_least)
+    })
+    .max()
+    .unwrap_or(0)
+}
+
+/// The kinds of finding that the flow's guarantee forbids, and a sentence for each.
+fn broken_guarantees(
+    counts: &FlowCounts,
+    may_be_filter: bool,
+    is_exactly_once: bool,
+    keeps_order: bool,
+) -> (Vec<FindingKind>, Vec<String>) {
     let mut broken = Vec::new();
     let mut broken_kinds = Vec::new();
     for (kind, count, is_required, what) in [
@@ -363,45 +420,7 @@ fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App], settings: 
             ));
         }
     }
-    let verdict = match (broken.is_empty(), unknown.is_empty() && unchecked.is_none()) {
-        (false, _) => Verdict::Fail,
-        (true, false) => Verdict::Unknown,
-        (true, true) => Verdict::Pass,
-    };
-    let guarantee = if is_exactly_once {
-        "exactly-once"
-    } else {
-        "at-least-once"
-    };
-    let summary = format!(
-        "{name} ({guarantee}{}): {}{}{}",
-        if is_inferred { ", inferred" } else { "" },
-        verdict.word(),
-        counts_text(&counts, is_lag, from.is_some()),
-        unchecked.unwrap_or_default()
-    );
-    Flow {
-        name,
-        from,
-        to,
-        dead_letter,
-        guarantee,
-        is_exactly_once,
-        is_inferred,
-        unexplained,
-        is_incomplete,
-        verdict,
-        apps,
-        counts,
-        latency,
-        findings,
-        broken,
-        broken_kinds,
-        may_be_filter,
-        unknown,
-        summary,
-        took_ms,
-    }
+    (broken_kinds, broken)
 }
 
 /// Missing and duplicated inputs always appear; the other counts only when there are some.

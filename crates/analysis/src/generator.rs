@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::findings::GeneratorFinding;
-use crate::histograms::Histograms;
-use crate::histograms::add;
+use crate::histograms::{Histograms, add};
 use crate::load::quantiles;
 use crate::window::Window;
 use crate::workers::Usage;
@@ -178,4 +177,16 @@ fn stall_us(second: &GeneratorSecond) -> u64 {
 
 fn seconds(us: u64) -> f64 {
     std::time::Duration::from_micros(us).as_secs_f64()
+}
+
+/// The share of the time in which a process waits for a CPU.
+const OVERLOADED_PERCENT: u32 = 80;
+
+pub(super) fn cpu_pressure_warning(percent: u32) -> Option<String> {
+    (percent >= OVERLOADED_PERCENT).then(|| {
+        format!(
+            "this machine was overloaded when a step timed out: processes had waited for a \
+             CPU in {percent} % of the last 10 s"
+        )
+    })
 }

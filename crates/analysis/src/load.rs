@@ -248,12 +248,12 @@ impl Quantiles {
     }
 }
 
-/// The quantiles of a histogram, or `None` if it is empty.
 /// Whether a latency is three times that of the baseline, and 50 ms higher.
 pub(crate) fn has_risen(latency_us: i64, baseline_us: i64) -> bool {
     latency_us >= (3 * baseline_us).max(baseline_us + 50_000)
 }
 
+/// The quantiles of a histogram, or `None` if it is empty.
 pub(crate) fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
     let histogram = histogram?;
     Some(Quantiles {

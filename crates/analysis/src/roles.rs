@@ -3,9 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Analysis;
 use chaos_common::digits::joined;
-use chaos_common::ordering::CollectTree;
 
 #[derive(Clone, Debug, Default)]
 pub struct Roles {
@@ -92,35 +90,6 @@ pub(super) fn step_phrase(action: &str, subject: &str) -> String {
         _ => return format!("the step `{}`", format!("{action} {subject}").trim_end()),
     };
     format!("the {noun} {subject}")
-}
-
-impl Analysis {
-    pub fn roles(&self) -> Roles {
-        let plan = self.settings.plan.as_ref();
-        let controllers = match plan.filter(|plan| plan.existing.is_none()) {
-            // The metadata log would miss a broker that is still joining.
-            Some(plan) => {
-                let layout = plan.cluster.layout;
-                let brokers = layout.brokers();
-                let voters = layout.controllers().into_iter();
-                voters
-                    .filter(|node| !brokers.contains(node))
-                    .map(|node| node.0)
-                    .collect_tree()
-            }
-            None => {
-                let targets = self.steps.steps().flat_map(|step| &step.nodes);
-                targets
-                    .filter(|node| self.layers.is_controller_only(**node))
-                    .map(|node| node.0)
-                    .collect_tree()
-            }
-        };
-        Roles {
-            controllers,
-            uses_zookeeper: self.settings.uses_zookeeper(),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Formats the findings of a run as summary sentences, without further analysis.
 
+use crate::Findings;
 use crate::account::Written;
 use crate::count::Count;
-use crate::findings::{Findings, GrowthFinding};
+use crate::findings::GrowthFinding;
 use crate::growth::non_periodic;
 use crate::incident::model::{Incident, IncidentRow, by_severity};
 use crate::incident::outage::Overlap;

@@ -21,12 +21,13 @@ use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
 use super::expect::Expected;
-use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
+use super::findings::{Check, CheckFinding, ExpectationFinding, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, TimedFailure};
 use super::metrics::MetricSource;
-use super::outage::OutageReport;
-use super::problems::{Key, Problem};
+use super::outage::metrics::OutageReport;
+use super::problems::model::{Key, Problem};
 use super::workers::Worker;
+use crate::Findings;
 use chaos_common::digits::moment_ms;
 use chaos_common::ordering::Order;
 use chaos_recording::effects::CommandKind;
@@ -83,6 +84,16 @@ struct Case<'a> {
     subjects: Vec<CheckSubject<'a>>,
 }
 
+impl<'a> Case<'a> {
+    fn new(kind: Check, name: impl Into<String>, subject: CheckSubject<'a>) -> Self {
+        Self {
+            kind,
+            name: name.into(),
+            subjects: vec![subject],
+        }
+    }
+}
+
 /// The name of the case whose reasons mean that an application was not tested. Scorecards look it
 /// up.
 pub fn app_setup_case(app: &str) -> String {
@@ -100,146 +111,128 @@ fn cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
         analysis,
         findings,
         workers,
-        apps,
-        flows,
-        commands,
         ..
     } = *evidence;
-    let mut cases = Vec::new();
-    let mut add = |kind, name, subjects| {
-        cases.push(Case {
-            kind,
-            name,
-            subjects,
-        });
-    };
-    add(
+    let mut cases = vec![Case::new(
         Check::End,
-        "the run came to its end".to_owned(),
-        vec![CheckSubject::End],
-    );
-    let processes = || apps.iter().filter(|app| app.is_process());
-    let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
+        "the run came to its end",
+        CheckSubject::End,
+    )];
+    let processes = evidence.apps.iter().filter(|app| app.is_process());
     // Nothing else was measured.
     if analysis
         .ending
         .early()
         .is_some_and(|(cause, _)| *cause == EndCause::AppStart)
     {
-        for app in processes().filter(|app| app.has_crashed()) {
-            add(
-                Check::Recovery,
-                did_not_crash(app),
-                vec![CheckSubject::App(app)],
-            );
-        }
+        cases.extend(processes.filter(|app| app.has_crashed()).map(crash_case));
         return cases;
     }
     if !workers.is_empty() {
-        add(
-            Check::Trust,
-            "every worker finished on time".to_owned(),
-            workers.iter().map(CheckSubject::Worker).collect(),
-        );
+        cases.push(Case {
+            kind: Check::Trust,
+            name: "every worker finished on time".to_owned(),
+            subjects: workers.iter().map(CheckSubject::Worker).collect(),
+        });
     }
-    add(
+    cases.push(Case::new(
         Check::Trust,
-        "the figures can be trusted".to_owned(),
-        vec![CheckSubject::Measurements],
-    );
-    for group in &findings.groups {
-        let subject = CheckSubject::Producers(group, evidence.unrecovered(group));
-        add(
-            Check::Recovery,
-            format!("no hang in group `{}` but what the plan allows", group.name),
-            vec![subject],
+        "the figures can be trusted",
+        CheckSubject::Measurements,
+    ));
+    cases.extend(group_cases(evidence));
+    cases.extend(processes.flat_map(app_cases));
+    cases.extend(record_cases(evidence));
+    for command in evidence.commands {
+        let name = format!(
+            "{} `{}` succeeded",
+            command.result.kind.label(),
+            command.result.name
         );
-    }
-    let groups = || {
-        analysis
-            .consumer_groups()
-            .iter()
-            .filter(|group| !group.is_app)
-    };
-    for group in groups() {
-        let failures = group
-            .failures
-            .iter()
-            .map(|failure| CheckSubject::Member(group, failure));
-        add(
-            Check::Trust,
-            format!("no member of `{}` failed", group.name),
-            failures.collect(),
-        );
-        add(
-            Check::Recovery,
-            format!("consumer group `{}` resumed", group.name),
-            vec![CheckSubject::ConsumerGroup(group)],
-        );
-    }
-    for app in processes() {
-        add(
-            Check::Trust,
-            app_setup_case(&app.name),
-            vec![CheckSubject::AppSetup(app)],
-        );
-        add(
-            Check::Recovery,
-            did_not_crash(app),
-            vec![CheckSubject::App(app)],
-        );
-        if !app.rules.is_empty() {
-            add(
-                Check::Step,
-                format!("every rule of `{}` fired", app.name),
-                vec![CheckSubject::Rules(app)],
-            );
-        }
-    }
-    for name in findings.clients() {
-        let case = if analysis.settings.is_strict() {
-            format!("no lost or skipped record and no client bug was found in `{name}`")
-        } else {
-            format!("no harm to the records of `{name}` but what the plan allows")
-        };
-        add(Check::Expect, case, vec![CheckSubject::Records(name)]);
-    }
-    if findings.audit.is_some() {
-        add(
+        cases.push(Case::new(
             Check::Expect,
-            "no corrupt record but what the plan allows".to_owned(),
-            vec![CheckSubject::Audit],
-        );
-    }
-    for flow in flows {
-        add(
-            Check::Expect,
-            format!("flow `{}` kept its guarantee", flow.name),
-            vec![CheckSubject::Flow(flow)],
-        );
-    }
-    for command in commands {
-        add(
-            Check::Expect,
-            format!(
-                "{} `{}` succeeded",
-                command.result.kind.label(),
-                command.result.name
-            ),
-            vec![CheckSubject::Command(command)],
-        );
+            name,
+            CheckSubject::Command(command),
+        ));
     }
     for step in analysis.steps.steps() {
         // CI systems track a test case by its name, so this one keeps the stored number.
         let name = format!("step {} `{} {}`", step.step, step.action, step.target);
-        add(Check::Step, name, vec![CheckSubject::Step(step)]);
+        cases.push(Case::new(Check::Step, name, CheckSubject::Step(step)));
     }
     for (expectation, expected) in findings.expectations.iter().zip(&analysis.expected) {
-        add(
-            Check::Expect,
-            expectation.text.clone(),
-            vec![CheckSubject::Expectation(expectation, expected)],
-        );
+        let subject = CheckSubject::Expectation(expectation, expected);
+        cases.push(Case::new(Check::Expect, &expectation.text, subject));
+    }
+    cases
+}
+
+/// The producer and consumer groups of the plan.
+fn group_cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
+    let mut cases = Vec::new();
+    for group in &evidence.findings.groups {
+        let name = format!("no hang in group `{}` but what the plan allows", group.name);
+        let subject = CheckSubject::Producers(group, evidence.unrecovered(group));
+        cases.push(Case::new(Check::Recovery, name, subject));
+    }
+    let groups = evidence.analysis.consumer_groups();
+    for group in groups.iter().filter(|group| !group.is_app) {
+        let failures = group
+            .failures
+            .iter()
+            .map(|failure| CheckSubject::Member(group, failure));
+        cases.push(Case {
+            kind: Check::Trust,
+            name: format!("no member of `{}` failed", group.name),
+            subjects: failures.collect(),
+        });
+        let name = format!("consumer group `{}` resumed", group.name);
+        cases.push(Case::new(
+            Check::Recovery,
+            name,
+            CheckSubject::ConsumerGroup(group),
+        ));
+    }
+    cases
+}
+
+fn crash_case(app: &App) -> Case<'_> {
+    let name = format!("`{}` did not crash", app.name);
+    Case::new(Check::Recovery, name, CheckSubject::App(app))
+}
+
+fn app_cases(app: &App) -> Vec<Case<'_>> {
+    let setup = Case::new(
+        Check::Trust,
+        app_setup_case(&app.name),
+        CheckSubject::AppSetup(app),
+    );
+    let mut cases = vec![setup, crash_case(app)];
+    if !app.rules.is_empty() {
+        let name = format!("every rule of `{}` fired", app.name);
+        cases.push(Case::new(Check::Step, name, CheckSubject::Rules(app)));
+    }
+    cases
+}
+
+/// What happened to the records of each client, in the log, and in each flow.
+fn record_cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
+    let mut cases = Vec::new();
+    for name in evidence.findings.clients() {
+        let case = if evidence.analysis.settings.is_strict() {
+            format!("no lost or skipped record and no client bug was found in `{name}`")
+        } else {
+            format!("no harm to the records of `{name}` but what the plan allows")
+        };
+        cases.push(Case::new(Check::Expect, case, CheckSubject::Records(name)));
+    }
+    if evidence.findings.audit.is_some() {
+        let name = "no corrupt record but what the plan allows";
+        cases.push(Case::new(Check::Expect, name, CheckSubject::Audit));
+    }
+    for flow in evidence.flows {
+        let name = format!("flow `{}` kept its guarantee", flow.name);
+        cases.push(Case::new(Check::Expect, name, CheckSubject::Flow(flow)));
     }
     cases
 }

@@ -11,9 +11,6 @@ use chaos_model::Window;
 /// Time synchronisation adjusts the wall clock by less than this.
 const CLOCK_STEP_MAX_US: u64 = 200_000;
 
-/// The share of the time in which a process waits for a CPU.
-const OVERLOADED_PERCENT: u32 = 80;
-
 const CLOCK_ERROR_MAX_US: u64 = 50_000;
 
 pub(super) fn run_warnings(analysis: &Analysis) -> Vec<String> {
@@ -111,15 +108,6 @@ pub(super) fn run_warnings(analysis: &Analysis) -> Vec<String> {
         );
     }
     warnings
-}
-
-pub(super) fn cpu_pressure_warning(percent: u32) -> Option<String> {
-    (percent >= OVERLOADED_PERCENT).then(|| {
-        format!(
-            "this machine was overloaded when a step timed out: processes had waited for a \
-             CPU in {percent} % of the last 10 s"
-        )
-    })
 }
 
 /// The length of an outage comes from one clock, but its causes compare a worker's times with the

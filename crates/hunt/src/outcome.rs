@@ -11,8 +11,9 @@ use super::catalog::{Profile, outwaits_trial};
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
 use super::start_up::FirstWork;
+use chaos_analysis::Findings;
 use chaos_analysis::apps::model::{App, AppHang};
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_analysis::verdict::{
     APP_CRASHED, APP_EXITED, CHECK_FAILED, Class, FLOW_BROKEN, NAMESPACE_DENIED, RECORDS_LOST,
     RECORDS_SKIPPED, ReasonCode, classes,

@@ -3,10 +3,11 @@
 pub(super) mod traffic;
 
 use crate::text::{apps, flows, workers};
+use chaos_analysis::Findings;
 use chaos_analysis::apps::model::{App, RuleResult};
 use chaos_analysis::count::Count;
 use chaos_analysis::effects::Flow;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_analysis::groups::model::ConsumerGroup;
 use chaos_analysis::load_test::model::LoadTest;
 use chaos_analysis::summary;

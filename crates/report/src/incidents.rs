@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::incident::model::IncidentRow;
 use chaos_common::digits::joined;
 use chaos_recording::error::Result;

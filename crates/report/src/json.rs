@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_recording::event::RunStarted;
 
 /// The file's content. The field names are an interface.

@@ -8,9 +8,10 @@ use console::measure_text_width;
 
 use crate::markdown::{code, escape};
 use crate::text::format::wrapped;
+use chaos_analysis::Findings;
 use chaos_analysis::compare::pace::describe_time;
 use chaos_analysis::explanation::model::{Advice, Mechanism};
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_analysis::incident::Repetition;
 use chaos_analysis::problems::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
 use chaos_common::digits::{capitalize, joined, listed, moment_ms};

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use crate::html::{Content, REPORT, page};
 use crate::incidents;
 use crate::json::{LeftOut, document};
-use chaos_analysis::Analysis;
-use chaos_analysis::findings::Findings;
+use chaos_analysis::{Analysis, Findings};
 use chaos_recording::error::{RecordError, Result};
 use chaos_recording::event::{Event, TimedEvent};
 use chaos_recording::files::{

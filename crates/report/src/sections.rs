@@ -11,7 +11,7 @@ use super::text::{
     TextPage, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters,
     steps, storm, workers,
 };
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 
 type Chapter = &'static str;
 

@@ -8,6 +8,7 @@ mod dry_run;
 mod kafka;
 mod output;
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -32,6 +33,7 @@ use crate::ui::colour::Tone;
 use chaos_analysis::compare::gate::GateSubject;
 use chaos_analysis::compare::runs::VariantRuns;
 use chaos_common::clock::Clock;
+use chaos_config::grammar::problem::Severity;
 use chaos_engine::worker::Workers;
 use chaos_plan::vary::{self, Change, Variant};
 use chaos_plan::{PlanError, config_files};
@@ -322,15 +324,16 @@ async fn run_plan(
 
 /// The warnings of `chaos plan check` for any of the variants, each once.
 fn variant_warnings(variants: &[Variant]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for variant in variants {
-        for warning in variant.checked.warnings.lines() {
-            if !warnings.contains(&warning) {
-                warnings.push(warning);
+    let mut messages = BTreeSet::new();
+    let mut lines = Vec::new();
+    for warnings in variants.iter().map(|variant| &variant.checked.warnings) {
+        for problem in warnings.iter() {
+            if problem.severity == Severity::Warning && messages.insert(&problem.message) {
+                lines.push(warnings.line(problem));
             }
         }
     }
-    warnings
+    lines
 }
 
 async fn resume(

@@ -1,8 +1,9 @@
 //! A one-line summary of a comparison's run: its verdict and key metrics.
 
 use crate::ui::colour::Tone;
+use chaos_analysis::Findings;
 use chaos_analysis::count::Count;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;
 use chaos_common::digits::grouped;
 

@@ -9,6 +9,18 @@ pub(super) fn paths_of(code: &str) -> Vec<String> {
     paths
 }
 
+/// Every path that begins with this word, with groups expanded.
+pub(super) fn paths_from(code: &str, first: &str) -> Vec<String> {
+    let is_in_path = |character: char| character.is_alphanumeric() || "_:".contains(character);
+    let mut paths = Vec::new();
+    for (at, _) in code.match_indices(&format!("{first}::")) {
+        if !code[..at].ends_with(is_in_path) {
+            expand(&code[at..], "", &mut paths);
+        }
+    }
+    paths
+}
+
 /// Expands one `a::b::{c, d::e}` at the start of `text` into full paths, and returns the remaining
 /// text.
 fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) -> &'a str {

@@ -1,11 +1,12 @@
 //! The account of an application, from its flows, its audit, its own report and the wire.
 
-use super::{Account, States, Written, deleted, shortfall};
-use crate::Analysis;
+use super::clients::deleted;
+use super::{Account, States, Written, shortfall};
 use crate::apps::model::App;
 use crate::count::Count;
 use crate::effects::{Flow, flow_option};
-use crate::findings::{Findings, GroupFinding, Verdict};
+use crate::findings::{GroupFinding, Verdict};
+use crate::{Analysis, Findings};
 use chaos_common::ids::TopicName;
 use chaos_common::ordering::Order;
 use chaos_model::problem::Kind;

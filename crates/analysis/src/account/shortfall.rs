@@ -6,25 +6,17 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::Analysis;
+use super::Shortfall;
 use crate::apps::model::App;
 use crate::explanation::model::LogLines;
-use crate::findings::Findings;
 use crate::incident::advice::is_about;
+use crate::{Analysis, Findings};
 use chaos_common::clock::SECOND_US;
 
 /// Fewer seconds do not show that a rate is steady.
 const BASELINE_SECONDS_MIN: usize = 3;
 /// The share by which two rates of a steady writer may differ.
 const RATE_TOLERANCE: f64 = 0.25;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Shortfall {
-    pub(crate) records: u64,
-    pub(crate) per_second: f64,
-    /// The number of errors that it logged, if that is about the shortfall up to then.
-    pub(crate) logged: Option<u64>,
-}
 
 /// `None` if it is unknown.
 pub(super) fn app_shortfall(

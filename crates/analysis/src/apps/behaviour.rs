@@ -9,17 +9,15 @@ use kafka_protocol::error::ResponseError;
 
 use super::failure;
 use super::model::{App, AppHang};
+use super::stall_evidence::{StallEvidence, Unanswered};
 use crate::explanation::model::Subject;
 use crate::groups::model::ConsumerGroup;
 use crate::layers::path::behaviour::{AppBehaviour, IDLE, Periods};
-use chaos_app_tracker::checkers::Misrouted;
 use chaos_app_tracker::loops::{RequestLoop, by_instance, during, loops};
 use chaos_app_tracker::timing::{ERRORS_BEFORE_STALL, FAILOVER_TIME, REQUEST_TIMEOUT};
-use chaos_causes::Cause;
-use chaos_causes::{Reason, Why, reason};
+use chaos_causes::{Cause, Reason, Why, reason};
 use chaos_common::clock::SECOND_US;
 use chaos_common::digits::{grouped, seconds};
-use chaos_common::ids::BrokerId;
 use chaos_common::ordering::CollectTree;
 use chaos_kafka::wire::names::api_key;
 use chaos_recording::apps::{AppSecond, ConnectionProblem, Response, Stall};
@@ -36,43 +34,6 @@ const ERROR_SECONDS: usize = 3;
 const COORDINATOR_MOVED_AFTER: Duration = FAILOVER_TIME;
 /// A framework writes within this time of its first connection.
 const TASK_START_TIME: Duration = REQUEST_TIMEOUT;
-
-#[derive(Clone, Debug)]
-pub(super) struct Unanswered {
-    pub(super) instance: u32,
-    pub(super) during: Range<i64>,
-    pub(super) api: String,
-    pub(super) node: BrokerId,
-    /// The response came in the end.
-    pub(super) is_late: bool,
-}
-
-/// The events that only explain stalls.
-#[derive(Clone, Debug, Default)]
-pub(super) struct StallEvidence {
-    pub(super) unanswered: Vec<Unanswered>,
-    pub(super) lost_coordinators: Vec<(Range<i64>, BrokerId)>,
-    pub(super) problems: Vec<(Range<i64>, BrokerId, ConnectionProblem)>,
-    pub(super) misrouted: Vec<Misrouted>,
-    pub(super) transactions: Vec<Range<i64>>,
-    /// When an instance was stopped, paused or exited, and when it ran again.
-    pub(super) down: Vec<(u32, Range<i64>)>,
-    pub(super) stalls: Vec<(i64, Stall)>,
-}
-
-impl StallEvidence {
-    pub(super) fn record_state(&mut self, at_us: i64, instance: u32, is_running: bool) {
-        match self
-            .down
-            .iter_mut()
-            .rfind(|(down_instance, during)| *down_instance == instance && during.end == i64::MAX)
-        {
-            Some((_, during)) if is_running => during.end = at_us,
-            None if !is_running => self.down.push((instance, at_us..i64::MAX)),
-            _ => {}
-        }
-    }
-}
 
 /// Periods with an error that identifies the cause. Sequence errors briefly follow any other error,
 /// so they count only if they persist.
@@ -137,6 +98,61 @@ pub(super) fn app_behaviour(
         lost_contact: lost_contact(app),
         ..AppBehaviour::default()
     };
+    add_connection_problems(&mut behaviour, waits);
+    add_request_loops(&mut behaviour, app);
+    add_unanswered_requests(&mut behaviour, waits);
+    behaviour.common.extend(repeated_errors(
+        app,
+        &COORDINATOR_ERRORS,
+        Cause::CoordinatorUnavailable,
+    ));
+    let silences = waits.stalls.iter().filter_map(|(at_us, stall)| {
+        Some(at_us - stall.last_failure.as_ref()?.silent_us?..i64::MAX)
+    });
+    behaviour
+        .common
+        .extend(silences.map(|during| (during, IDLE)));
+    behaviour.writes.extend(repeated_errors(
+        app,
+        &[ResponseError::OutOfOrderSequenceNumber],
+        Cause::SequenceStuck,
+    ));
+    add_lost_coordinators(&mut behaviour, waits);
+    add_downtime(&mut behaviour, app, waits);
+    for requests in waits
+        .misrouted
+        .iter()
+        .filter(|requests| requests.is_repeated())
+    {
+        let misrouted = reason(
+            Cause::StaleClientMetadata,
+            Layer::Route,
+            Some(requests.node),
+            Why::Misrouted,
+        );
+        behaviour
+            .writes_by_instance
+            .entry(requests.instance)
+            .or_default()
+            .push((requests.known_since_us..requests.during.end, misrouted));
+    }
+    let in_transaction = reason(
+        Cause::OpenTransaction,
+        Layer::Delivery,
+        None,
+        Why::InTransaction,
+    );
+    behaviour.writes.extend(
+        waits
+            .transactions
+            .iter()
+            .map(|during| (during.clone(), in_transaction)),
+    );
+    add_group_pauses(&mut behaviour, group);
+    behaviour
+}
+
+fn add_connection_problems(behaviour: &mut AppBehaviour, waits: &StallEvidence) {
     for (during, node, problem) in &waits.problems {
         let (cause, why) = match *problem {
             ConnectionProblem::UnsupportedVersion {
@@ -178,6 +194,9 @@ pub(super) fn app_behaviour(
             None => behaviour.common.push((during, reason)),
         }
     }
+}
+
+fn add_request_loops(behaviour: &mut AppBehaviour, app: &App) {
     let looping = |request_loop: RequestLoop| {
         Some((
             request_loop.during,
@@ -206,6 +225,9 @@ pub(super) fn app_behaviour(
             .filter(|request_loop| !routine.contains(&request_loop.api))
             .filter_map(looping),
     );
+}
+
+fn add_unanswered_requests(behaviour: &mut AppBehaviour, waits: &StallEvidence) {
     for Unanswered {
         during,
         api,
@@ -237,22 +259,9 @@ pub(super) fn app_behaviour(
             behaviour.common.push((during.clone(), waited));
         }
     }
-    behaviour.common.extend(repeated_errors(
-        app,
-        &COORDINATOR_ERRORS,
-        Cause::CoordinatorUnavailable,
-    ));
-    let silences = waits.stalls.iter().filter_map(|(at_us, stall)| {
-        Some(at_us - stall.last_failure.as_ref()?.silent_us?..i64::MAX)
-    });
-    behaviour
-        .common
-        .extend(silences.map(|during| (during, IDLE)));
-    behaviour.writes.extend(repeated_errors(
-        app,
-        &[ResponseError::OutOfOrderSequenceNumber],
-        Cause::SequenceStuck,
-    ));
+}
+
+fn add_lost_coordinators(behaviour: &mut AppBehaviour, waits: &StallEvidence) {
     for (during, node) in &waits.lost_coordinators {
         let moved_us = during
             .end
@@ -274,6 +283,10 @@ pub(super) fn app_behaviour(
             (moved_us..during.end, stale),
         ]);
     }
+}
+
+/// The periods in which an instance was down or starting, and the times of the final exits.
+fn add_downtime(behaviour: &mut AppBehaviour, app: &App, waits: &StallEvidence) {
     for (instance, during) in &waits.down {
         let has_resumed = |second: &&AppSecond| {
             second.instance == *instance
@@ -326,35 +339,9 @@ pub(super) fn app_behaviour(
         .copied()
         .max()
         .filter(|_| have_all_ended);
-    for requests in waits
-        .misrouted
-        .iter()
-        .filter(|requests| requests.is_repeated())
-    {
-        let misrouted = reason(
-            Cause::StaleClientMetadata,
-            Layer::Route,
-            Some(requests.node),
-            Why::Misrouted,
-        );
-        behaviour
-            .writes_by_instance
-            .entry(requests.instance)
-            .or_default()
-            .push((requests.known_since_us..requests.during.end, misrouted));
-    }
-    let in_transaction = reason(
-        Cause::OpenTransaction,
-        Layer::Delivery,
-        None,
-        Why::InTransaction,
-    );
-    behaviour.writes.extend(
-        waits
-            .transactions
-            .iter()
-            .map(|during| (during.clone(), in_transaction)),
-    );
+}
+
+fn add_group_pauses(behaviour: &mut AppBehaviour, group: Option<&ConsumerGroup>) {
     for (_, pause) in group.iter().flat_map(|group| &group.history.pauses) {
         let periods = behaviour
             .reads
@@ -380,7 +367,6 @@ pub(super) fn app_behaviour(
             }
         }
     }
-    behaviour
 }
 
 /// `outage_of` gives the times of the outage that a stall is, so that it has one length in every

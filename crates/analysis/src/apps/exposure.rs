@@ -5,11 +5,8 @@
 
 use std::ops::RangeInclusive;
 
-use serde::{Deserialize, Serialize};
-
-use super::model::App;
-use crate::Analysis;
-use crate::findings::Findings;
+use super::model::{App, Exposure};
+use crate::{Analysis, Findings};
 use chaos_model::suite::{Demand, FAULTS};
 use chaos_plan::command::{Origin, origin};
 use chaos_recording::apps::{WireCounts, is_writer};
@@ -17,15 +14,6 @@ use chaos_recording::event::StepOutcome;
 use chaos_recording::files::millis;
 use chaos_recording::step::StepRecord;
 use chaos_recording::steps::Effect;
-
-/// The names are an interface: `run.json` and `scorecard.json` hold them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Exposure {
-    DoesNotApply,
-    NotTested,
-    Tested,
-}
 
 /// The times of one fault, in milliseconds.
 struct FaultTimes {

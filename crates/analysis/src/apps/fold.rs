@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::behaviour::{StallEvidence, Unanswered};
 use super::failure;
 use super::model::{
     App, AppExit, AppWork, OffsetSample, OpenTransaction, RejectedRecords, RuleResult, Skip, Timed,
     apps_of_flow,
 };
+use super::stall_evidence::{StallEvidence, Unanswered};
 use super::unsupported::UnsupportedRequest;
 use crate::count::Count;
 use chaos_app_tracker::bug::Bug;

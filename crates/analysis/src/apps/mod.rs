@@ -6,14 +6,15 @@
 mod behaviour;
 mod commits;
 mod exits;
-pub mod exposure;
+mod exposure;
 mod failure;
-mod fold;
+pub(crate) mod fold;
 mod hang;
 pub(crate) mod lives;
 pub mod model;
 mod namespace;
 mod skips;
+mod stall_evidence;
 pub(crate) mod stops;
 #[cfg(test)]
 mod tests;
@@ -25,15 +26,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-pub(crate) use self::fold::Apps;
 use self::model::{App, AppImpact};
 use super::Analysis;
 use super::evidence::proof::Proof;
-use super::findings::Findings;
 use super::incident::model::Incident;
 use super::layers::path::OutageExplainer;
 use super::layers::path::behaviour::AppBehaviour;
 use super::outage::OutageInterval;
+use crate::Findings;
 use chaos_app_tracker::checkers::{self, BugEvidence, StallSegment};
 use chaos_app_tracker::loops::{RequestLoop, loops};
 use chaos_app_tracker::overload::is_overloaded;

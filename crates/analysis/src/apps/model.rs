@@ -6,9 +6,8 @@ use std::ops::Range;
 
 use kafka_protocol::error::ResponseError;
 use kafka_protocol::messages::ApiKey;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::exposure::Exposure;
 pub use super::hang::AppHang;
 use super::lives::ProcessLives;
 use super::stops::InstanceStop;
@@ -620,4 +619,13 @@ impl AppExit {
         };
         format!("`{app}/{instance}` {how}{output}")
     }
+}
+
+/// The names are an interface: `run.json` and `scorecard.json` hold them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Exposure {
+    DoesNotApply,
+    NotTested,
+    Tested,
 }

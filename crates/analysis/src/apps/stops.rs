@@ -81,8 +81,8 @@ pub(crate) struct StopFailure {
     pub(crate) at_us: i64,
     pub(crate) failure: Failure,
     pub(crate) node: Option<BrokerId>,
-    /// The second in which the cluster served such a request again. `None` unless the error is a
-    /// temporary one, and the process never tried again.
+    /// The first second after the stop in which the cluster served such a request. `None` unless
+    /// the error is a temporary one, and the process never tried again.
     pub(crate) served_second: Option<i64>,
 }
 
@@ -253,7 +253,7 @@ fn last_failure(
         }
     }
     let (at_us, failure, node) = found.into_iter().max_by_key(|(at_us, ..)| *at_us)?;
-    let second = at_us.div_euclid(SECOND_US);
+    let second = at_us.max(stop.at_us).div_euclid(SECOND_US);
     Some(StopFailure {
         at_us,
         served_second: served_again(&failure, app, second, signals),

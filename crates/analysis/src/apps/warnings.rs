@@ -19,58 +19,13 @@ const REQUESTS_PER_PRODUCER: u64 = 10;
 impl Analysis {
     pub(crate) fn app_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        let first_step = self
-            .steps
-            .steps()
-            .next()
-            .map(|step| step.requested_us / SECOND_US);
         for app @ App { name, counts, .. } in self.apps.iter() {
-            warnings.extend(
-                app.protocol_errors
-                    .iter()
-                    .map(|why| format!("the proxy closed a connection of `{name}`: {why}")),
-            );
-            if let Some(why) = &app.history_cut_off {
-                warnings.push(format!(
-                    "the history of `{name}` is cut off because {why}; the results are complete, \
-                     but `chaos report` cannot judge it again"
-                ));
-            }
-            let used = app
-                .capped_versions
-                .iter()
-                .filter(|capped| counts.requests.contains_key(&capped.api));
-            warnings.extend(used.map(|api| {
-                format!(
-                    "the proxy offered `{name}` {} up to version {}, not {}",
-                    api.api, api.offered_version, api.broker_version
-                )
-            }));
+            warnings.extend(proxy_warnings(app));
             if !app.is_process() {
                 continue;
             }
             warnings.extend(self.namespace_warnings(app));
-            // Otherwise the verdict names the topic. On an existing cluster, a crash must not hide
-            // why the user's topic was missing.
-            if (!app.topics.is_empty() && !app.lacks_topic())
-                || (self.settings.existing().is_some() && app.has_crashed())
-            {
-                for topic in app.missing_topics() {
-                    let (topic, hint) = self.missing_topic(topic, "--create-topic");
-                    warnings.push(format!(
-                        "`{name}` asked for the topic {topic:?}, which did not exist; {hint}"
-                    ));
-                }
-            }
-            let unplanned = app.topics.iter().filter(|topic| {
-                !self.layers.has_observed(topic) && !topic.as_str().starts_with("__")
-            });
-            warnings.extend(unplanned.take(3).map(|topic| {
-                format!(
-                    "`{name}` uses the topic {:?}, which is not probed, so its causes are unknown",
-                    topic.as_str()
-                )
-            }));
+            warnings.extend(self.topic_warnings(app));
             if counts.sent_without_acks > 0 {
                 warnings.push(format!(
                     "`{name}` sent {} records with acks=0, so its outages are unknown",
@@ -114,41 +69,7 @@ impl Analysis {
                     .iter()
                     .flat_map(|faults| checkers::warnings(name, &app.processes, faults)),
             );
-            let killed = app
-                .processes
-                .kills
-                .iter()
-                .find(|kill| kill.is_at_end && kill.grace_us > 0);
-            warnings.extend(killed.map(|kill| {
-                let grace = seconds(kill.grace_us);
-                format!(
-                    "`{name}/{}` did not exit within {grace} s of its stop signal at the end of \
-                     the run, and was sent SIGKILL",
-                    kill.instance
-                )
-            }));
-            let done = app
-                .exits
-                .iter()
-                .filter(|exit| exit.what.exit.is_done() && !self.settings.may_be_job(name));
-            warnings.extend(done.map(|exit| {
-                format!(
-                    "`{name}/{}` exited by itself at {:.1} s, with code 0",
-                    exit.what.exit.instance,
-                    exit.at_ms as f64 / 1e3
-                )
-            }));
-            if app
-                .first_record_second()
-                .zip(first_step)
-                .is_some_and(|(second, step)| second > step)
-                && app.seconds[0].second < 0
-            {
-                warnings.push(format!(
-                    "`{name}` had not read or written a record before the first step; lengthen \
-                     the warm-up"
-                ));
-            }
+            warnings.extend(self.process_warnings(app));
             warnings.extend(
                 app.audit
                     .not_audited
@@ -158,6 +79,106 @@ impl Analysis {
         }
         warnings
     }
+
+    fn topic_warnings(&self, app @ App { name, .. }: &App) -> Vec<String> {
+        let mut warnings = Vec::new();
+        // Otherwise the verdict names the topic. On an existing cluster, a crash must not hide
+        // why the user's topic was missing.
+        if (!app.topics.is_empty() && !app.lacks_topic())
+            || (self.settings.existing().is_some() && app.has_crashed())
+        {
+            for topic in app.missing_topics() {
+                let (topic, hint) = self.missing_topic(topic, "--create-topic");
+                warnings.push(format!(
+                    "`{name}` asked for the topic {topic:?}, which did not exist; {hint}"
+                ));
+            }
+        }
+        let unplanned = app
+            .topics
+            .iter()
+            .filter(|topic| !self.layers.has_observed(topic) && !topic.as_str().starts_with("__"));
+        warnings.extend(unplanned.take(3).map(|topic| {
+            format!(
+                "`{name}` uses the topic {:?}, which is not probed, so its causes are unknown",
+                topic.as_str()
+            )
+        }));
+        warnings
+    }
+
+    /// How its processes started and ended.
+    fn process_warnings(&self, app @ App { name, .. }: &App) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let first_step = self
+            .steps
+            .steps()
+            .next()
+            .map(|step| step.requested_us / SECOND_US);
+        let killed = app
+            .processes
+            .kills
+            .iter()
+            .find(|kill| kill.is_at_end && kill.grace_us > 0);
+        warnings.extend(killed.map(|kill| {
+            let grace = seconds(kill.grace_us);
+            format!(
+                "`{name}/{}` did not exit within {grace} s of its stop signal at the end of \
+                     the run, and was sent SIGKILL",
+                kill.instance
+            )
+        }));
+        let done = app
+            .exits
+            .iter()
+            .filter(|exit| exit.what.exit.is_done() && !self.settings.may_be_job(name));
+        warnings.extend(done.map(|exit| {
+            format!(
+                "`{name}/{}` exited by itself at {:.1} s, with code 0",
+                exit.what.exit.instance,
+                exit.at_ms as f64 / 1e3
+            )
+        }));
+        if app
+            .first_record_second()
+            .zip(first_step)
+            .is_some_and(|(second, step)| second > step)
+            && app.seconds[0].second < 0
+        {
+            warnings.push(format!(
+                "`{name}` had not read or written a record before the first step; lengthen \
+                     the warm-up"
+            ));
+        }
+        warnings
+    }
+}
+
+/// What the proxy changed or could not record.
+fn proxy_warnings(app @ App { name, counts, .. }: &App) -> Vec<String> {
+    let mut warnings = Vec::new();
+    warnings.extend(
+        app.protocol_errors
+            .iter()
+            .map(|why| format!("the proxy closed a connection of `{name}`: {why}")),
+    );
+    if let Some(why) = &app.history_cut_off {
+        warnings.push(format!(
+            "the history of `{name}` is cut off because {why}; the results are complete, \
+                     but `chaos report` cannot judge it again"
+        ));
+    }
+    let used = app
+        .capped_versions
+        .iter()
+        .filter(|capped| counts.requests.contains_key(&capped.api));
+    warnings.extend(used.map(|api| {
+        format!(
+            "the proxy offered `{name}` {} up to version {}, not {}",
+            api.api, api.offered_version, api.broker_version
+        )
+    }));
+    warnings
 }
 
 /// Fatal errors whose records are not counted: they were sent again, belong to a transaction, or

@@ -1,6 +1,6 @@
 use super::findings::{AuditFinding, LostFinding};
-use crate::Analysis;
-use crate::findings::{Findings, Verdict};
+use crate::findings::Verdict;
+use crate::{Analysis, Findings};
 use chaos_common::ids::LeaderEpoch;
 use chaos_recording::audit::{AuditCounts, LostPlace};
 use chaos_recording::event::Event;

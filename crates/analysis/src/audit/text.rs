@@ -113,6 +113,27 @@ fn lost_count(lost: u64) -> String {
 
 /// One line for each other notable audit result.
 pub fn remarks(audit: &AuditFinding) -> Vec<String> {
+    let mut remarks = count_remarks(audit);
+    let unread = audit.unread.len();
+    if let Some(first) = audit.unread.first() {
+        let topic = &first.topic;
+        let partition = first.partition;
+        let why = &first.why;
+        remarks.push(format!(
+            "{unread} of {} partitions could not be read: {topic}/{partition}: {why}",
+            audit.partitions
+        ));
+    }
+    for group in &audit.unidentified {
+        remarks.push(format!(
+            "records of group `{group}` have no ID and were not audited; increase `record.size`, \
+             or keep `id-header`"
+        ));
+    }
+    remarks
+}
+
+fn count_remarks(audit: &AuditFinding) -> Vec<String> {
     let mut remarks = Vec::new();
     let totals = &audit.totals;
     let mut remark = |count: u64, singular: &str, many: &str, text: &str| {
@@ -201,21 +222,5 @@ pub fn remarks(audit: &AuditFinding) -> Vec<String> {
         "records were",
         "not audited because the audit reached its record limit",
     );
-    let unread = audit.unread.len();
-    if let Some(first) = audit.unread.first() {
-        let topic = &first.topic;
-        let partition = first.partition;
-        let why = &first.why;
-        remarks.push(format!(
-            "{unread} of {} partitions could not be read: {topic}/{partition}: {why}",
-            audit.partitions
-        ));
-    }
-    for group in &audit.unidentified {
-        remarks.push(format!(
-            "records of group `{group}` have no ID and were not audited; increase `record.size`, \
-             or keep `id-header`"
-        ));
-    }
     remarks
 }

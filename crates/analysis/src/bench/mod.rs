@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::findings::{Findings, StepFinding, Verdict};
+use super::findings::{StepFinding, Verdict};
 use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest, Storage};
 use super::load_test::window::Measurement;
 use super::verdict::{Class, DRAIN_CUT_SHORT, RECORDS_FAILED};
+use crate::Findings;
 use chaos_common::digits::{grouped, listed};
 use chaos_common::ids::BrokerId;
 

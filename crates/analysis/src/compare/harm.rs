@@ -7,8 +7,8 @@ use serde::{Serialize, Serializer};
 
 use super::checks::is_usable;
 use super::runs::{RunMetrics, VariantRuns};
+use crate::Findings;
 use crate::count::Count;
-use crate::findings::Findings;
 use crate::incident::model::Incident;
 use crate::problems::{Key, Kind, Problem, uncounted};
 use chaos_causes::Cause;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use kafka_protocol::messages::ApiKey;
 
 use super::proof::{CandidateReason, Proof, Rank};
-use super::{Sample, Signals, What};
+use super::{Sample, Series, Signals, What};
 use crate::explanation::model::Parts;
 use chaos_causes::Cause;
 use chaos_causes::{Observed, Reason, Why, reason};
@@ -142,6 +142,40 @@ pub(super) fn is_long_poll(api: Option<i16>) -> bool {
             .any(|key| Some(*key as i16) == api)
 }
 
+/// Samples that are close together become one period, which explains `tail_us` more.
+fn periods_of(series: &Series, what: &What, reason: Reason, tail_us: i64) -> Vec<Period> {
+    let mut periods: Vec<Period> = Vec::new();
+    for (seen_us, lead_us) in series
+        .samples
+        .iter()
+        .filter_map(|sample| seen(what, sample))
+    {
+        let during_us = seen_us.start - lead_us..seen_us.end + tail_us;
+        match periods.last_mut().filter(|last| {
+            last.during_us.end >= during_us.start && last.seen_us.end + RETRY_US >= seen_us.start
+        }) {
+            Some(last) => {
+                last.seen_us =
+                    last.seen_us.start.min(seen_us.start)..last.seen_us.end.max(seen_us.end);
+                last.during_us = last.during_us.start.min(during_us.start)
+                    ..last.during_us.end.max(during_us.end);
+            }
+            None => {
+                let message = series
+                    .text_at(seen_us.start.div_euclid(SECOND_US))
+                    .to_owned();
+                periods.push(Period {
+                    reason,
+                    seen_us,
+                    during_us,
+                    message,
+                });
+            }
+        }
+    }
+    periods
+}
+
 impl Signals {
     pub(crate) fn evidence(&self, client: &str) -> ClientEvidence {
         let mut evidence = ClientEvidence::default();
@@ -216,38 +250,7 @@ impl Signals {
                 }
                 _ => continue,
             };
-            // Samples that are close together become one period. Periods of earlier series are not
-            // extended.
-            let first = list.len();
-            for (seen_us, lead_us) in series
-                .samples
-                .iter()
-                .filter_map(|sample| seen(&key.what, sample))
-            {
-                let during_us = seen_us.start - lead_us..seen_us.end + tail_us;
-                match list[first..].last_mut().filter(|last| {
-                    last.during_us.end >= during_us.start
-                        && last.seen_us.end + RETRY_US >= seen_us.start
-                }) {
-                    Some(last) => {
-                        last.seen_us = last.seen_us.start.min(seen_us.start)
-                            ..last.seen_us.end.max(seen_us.end);
-                        last.during_us = last.during_us.start.min(during_us.start)
-                            ..last.during_us.end.max(during_us.end);
-                    }
-                    None => {
-                        let message = series
-                            .text_at(seen_us.start.div_euclid(SECOND_US))
-                            .to_owned();
-                        list.push(Period {
-                            reason,
-                            seen_us,
-                            during_us,
-                            message,
-                        });
-                    }
-                }
-            }
+            list.extend(periods_of(series, &key.what, reason, tail_us));
         }
         // A full buffer follows from any of the others, and a failed login is more specific than
         // the errors of records after it.

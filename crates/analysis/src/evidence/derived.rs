@@ -13,11 +13,13 @@ use chaos_kafka::wire::error::ErrorCode;
 use chaos_kafka::wire::names::api_key;
 use chaos_recording::apps::{AppEvent, AppSecond, ConnectionProblem, app_of_reader};
 use chaos_recording::broker_second::Usage;
+use chaos_recording::consumers::ConsumerSecond;
 use chaos_recording::event::{Event, Phase, TimedEvent};
 use chaos_recording::evidence::{Stage, one_line};
 use chaos_recording::files::millis;
 use chaos_recording::groups::{GroupEvent, ProcessState};
 use chaos_recording::layer_events::ControllerChange;
+use chaos_recording::second::GroupSecond;
 use chaos_recording::steps::RunEvent;
 
 /// The default of `max.request.size`. More free memory holds any batch.
@@ -58,30 +60,7 @@ impl Signals {
             Event::StepRequested { .. } | Event::PhaseStarted { .. } => {
                 self.keep_around(once.second);
             }
-            Event::Second(group) => {
-                if group.stalled_pairs > Some(0) {
-                    self.keep_around(group.second);
-                }
-                // This count includes any send of the Java client that is in progress at the end of
-                // the second.
-                if let Some(count @ 1..) = group.blocked_memory
-                    && group
-                        .buffer_free_bytes
-                        .is_none_or(|free| free < BATCH_BYTES_MAX)
-                    && !self.has_reported(&group.group, Reporter::Client)
-                {
-                    self.add(
-                        Some(&group.group),
-                        key(What::BufferFull, None),
-                        Sample {
-                            second: group.second,
-                            count,
-                            max_us: 0,
-                        },
-                        "",
-                    );
-                }
-            }
+            Event::Second(group) => self.add_producer_second(group),
             // A client gives its batches an error for a timeout or a disconnect too, so its own
             // report of the responses is better.
             Event::BatchError {
@@ -135,57 +114,10 @@ impl Signals {
                     text,
                 );
             }
-            Event::ConsumerSecond(consumer) => {
-                if consumer.end_to_end_max_us > 0 {
-                    let sample = Sample {
-                        second: consumer.second,
-                        count: consumer.records,
-                        max_us: consumer.end_to_end_max_us,
-                    };
-                    self.add(
-                        Some(&consumer.group),
-                        key(What::Delivered, None),
-                        sample,
-                        "",
-                    );
-                }
-                for (kind, &count) in &consumer.errors {
-                    let what = kind
-                        .parse()
-                        .ok()
-                        .map(|code| What::Error(code, None))
-                        .or_else(|| stage(kind).map(What::Failed));
-                    let sample = Sample {
-                        second: consumer.second,
-                        count,
-                        max_us: 0,
-                    };
-                    if let Some(what) = what {
-                        self.add(Some(&consumer.group), key(what, None), sample, "");
-                    }
-                }
+            Event::ConsumerSecond(consumer) => self.add_consumer_second(consumer),
+            Event::ConsumerGroup(envelope) => {
+                self.add_group_event(&envelope.group, &envelope.event, once);
             }
-            Event::ConsumerGroup(envelope) => match &envelope.event {
-                GroupEvent::Joined { .. } => {
-                    self.add(Some(&envelope.group), key(What::Rebalanced, None), once, "");
-                }
-                GroupEvent::Process {
-                    state: ProcessState::Exited,
-                    ..
-                } => {
-                    self.add(Some(&envelope.group), key(What::Exited, None), once, "");
-                }
-                // The joins that form the group are no change.
-                GroupEvent::Formed { .. } => {
-                    if let Some(observed) = self.clients.get_mut(&envelope.group) {
-                        observed.remove(&key(What::Rebalanced, None));
-                    }
-                }
-                GroupEvent::Pause(pause) => {
-                    self.keep_around(once.second - pause.for_us / SECOND_US);
-                }
-                _ => {}
-            },
             Event::App(envelope) => {
                 self.add_app_event(&envelope.app, &envelope.event, *time_us, once);
             }
@@ -202,6 +134,86 @@ impl Signals {
                 for follower in samples.iter().flat_map(|sample| &sample.behind) {
                     self.add(None, key(What::Behind, Some(*follower)), once, "");
                 }
+            }
+            _ => {}
+        }
+    }
+
+    fn add_producer_second(&mut self, group: &GroupSecond) {
+        if group.stalled_pairs > Some(0) {
+            self.keep_around(group.second);
+        }
+        // This count includes any send of the Java client that is in progress at the end of
+        // the second.
+        if let Some(count @ 1..) = group.blocked_memory
+            && group
+                .buffer_free_bytes
+                .is_none_or(|free| free < BATCH_BYTES_MAX)
+            && !self.has_reported(&group.group, Reporter::Client)
+        {
+            self.add(
+                Some(&group.group),
+                key(What::BufferFull, None),
+                Sample {
+                    second: group.second,
+                    count,
+                    max_us: 0,
+                },
+                "",
+            );
+        }
+    }
+
+    fn add_consumer_second(&mut self, consumer: &ConsumerSecond) {
+        if consumer.end_to_end_max_us > 0 {
+            let sample = Sample {
+                second: consumer.second,
+                count: consumer.records,
+                max_us: consumer.end_to_end_max_us,
+            };
+            self.add(
+                Some(&consumer.group),
+                key(What::Delivered, None),
+                sample,
+                "",
+            );
+        }
+        for (kind, &count) in &consumer.errors {
+            let what = kind
+                .parse()
+                .ok()
+                .map(|code| What::Error(code, None))
+                .or_else(|| stage(kind).map(What::Failed));
+            let sample = Sample {
+                second: consumer.second,
+                count,
+                max_us: 0,
+            };
+            if let Some(what) = what {
+                self.add(Some(&consumer.group), key(what, None), sample, "");
+            }
+        }
+    }
+
+    fn add_group_event(&mut self, group: &str, event: &GroupEvent, once: Sample) {
+        match event {
+            GroupEvent::Joined { .. } => {
+                self.add(Some(group), key(What::Rebalanced, None), once, "");
+            }
+            GroupEvent::Process {
+                state: ProcessState::Exited,
+                ..
+            } => {
+                self.add(Some(group), key(What::Exited, None), once, "");
+            }
+            // The joins that form the group are no change.
+            GroupEvent::Formed { .. } => {
+                if let Some(observed) = self.clients.get_mut(group) {
+                    observed.remove(&key(What::Rebalanced, None));
+                }
+            }
+            GroupEvent::Pause(pause) => {
+                self.keep_around(once.second - pause.for_us / SECOND_US);
             }
             _ => {}
         }

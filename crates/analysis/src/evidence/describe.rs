@@ -202,33 +202,74 @@ fn stopped(subject: &str, differences: &[Difference]) -> String {
     format!("{subject} completed no {apis}request{on}")
 }
 
+/// ` to broker 1` for the word `to`, or nothing.
+fn brokers_after(word: &str, difference: &Difference) -> String {
+    brokers(&difference.nodes).map_or_else(String::new, |brokers| format!(" {word} {brokers}"))
+}
+
+fn usually(difference: &Difference, text: fn(u64) -> String) -> String {
+    difference.usual.map_or_else(String::new, |usual| {
+        format!(" (usually up to {})", text(usual))
+    })
+}
+
+fn repeated_requests(subject: &str, api: Option<i16>, difference: &Difference) -> String {
+    let usual = usually(difference, |usual| format!("{}/s", grouped(usual.max(1))));
+    let rate = grouped(difference.count / difference.seconds.max(1) as u64);
+    let bursts = if super::seconds_of(&difference.during_us).count() > difference.seconds {
+        " in bursts"
+    } else {
+        ""
+    };
+    format!(
+        "{subject} sent {}requests{}{bursts} at {rate}/s{usual}",
+        api_prefix(api),
+        brokers_after("to", difference)
+    )
+}
+
+fn errors(subject: &str, code: ErrorCode, api: Option<i16>, difference: &Difference) -> String {
+    let error = code.name();
+    if difference.counts_records {
+        let records = counted(difference.count as usize, "record");
+        return format!("{records} of {subject} failed with {error}");
+    }
+    let place = api.map_or_else(String::new, |api| {
+        format!(" in {} responses", api_name(api))
+    });
+    let source = if difference.is_injected {
+        ", injected by the proxy".to_owned()
+    } else {
+        brokers_after("from", difference)
+    };
+    format!(
+        "{subject} got {error} {}{place}{source}",
+        times(difference.count)
+    )
+}
+
+/// What failed, the preposition before its broker, and the verb.
+fn failure_words(stage: Stage) -> (&'static str, &'static str, &'static str) {
+    match stage {
+        Stage::Lookup => ("DNS lookup", "for", "failed"),
+        Stage::Connect => ("connection attempt", "to", "failed"),
+        Stage::Tls => ("TLS handshake", "with", "failed"),
+        Stage::Login => ("SASL login", "to", "failed"),
+        Stage::Established => ("connection", "to", "ended unexpectedly"),
+        Stage::Timeout => ("connection", "to", "ended with a request timeout"),
+    }
+}
+
 fn statement(subject: &str, difference: &Difference) -> String {
     let Difference { count, max_us, .. } = *difference;
-    let with = |word: &str| {
-        brokers(&difference.nodes).map_or_else(String::new, |brokers| format!(" {word} {brokers}"))
-    };
+    let with = |word: &str| brokers_after(word, difference);
     let number_of = |noun: &str| counted(count as usize, noun);
-    let before = |text: fn(u64) -> String| {
-        difference.usual.map_or_else(String::new, |usual| {
-            format!(" (usually up to {})", text(usual))
-        })
-    };
+    let before = |text| usually(difference, text);
     let percent: fn(u64) -> String = |us| format!("{} %", us / 10_000);
     let duration: fn(u64) -> String = |us| span(us.cast_signed());
     match &difference.what {
         What::Responses(api) if difference.kind == ChangeKind::Repeated => {
-            let usual = before(|usual| format!("{}/s", grouped(usual.max(1))));
-            let rate = grouped(count / difference.seconds.max(1) as u64);
-            let bursts = if super::seconds_of(&difference.during_us).count() > difference.seconds {
-                " in bursts"
-            } else {
-                ""
-            };
-            format!(
-                "{subject} sent {}requests{}{bursts} at {rate}/s{usual}",
-                api_prefix(*api),
-                with("to")
-            )
+            repeated_requests(subject, *api, difference)
         }
         What::Responses(api) => {
             format!(
@@ -252,28 +293,7 @@ fn statement(subject: &str, difference: &Difference) -> String {
                 duration(max_us)
             )
         }
-        What::Error(code, _) if difference.counts_records => {
-            format!(
-                "{} of {subject} failed with {}",
-                number_of("record"),
-                ErrorCode(*code).name()
-            )
-        }
-        What::Error(code, api) => {
-            let place = api.map_or_else(String::new, |api| {
-                format!(" in {} responses", api_name(api))
-            });
-            let source = if difference.is_injected {
-                ", injected by the proxy".to_owned()
-            } else {
-                with("from")
-            };
-            format!(
-                "{subject} got {} {}{place}{source}",
-                ErrorCode(*code).name(),
-                times(count)
-            )
-        }
+        What::Error(code, api) => errors(subject, ErrorCode(*code), *api, difference),
         What::RecordsFailed(kind) => format!(
             "{} of {subject} got no acknowledgement, with {kind}",
             number_of("record")
@@ -287,14 +307,7 @@ fn statement(subject: &str, difference: &Difference) -> String {
             )
         }
         What::Failed(stage) => {
-            let (noun, word, end) = match stage {
-                Stage::Lookup => ("DNS lookup", "for", "failed"),
-                Stage::Connect => ("connection attempt", "to", "failed"),
-                Stage::Tls => ("TLS handshake", "with", "failed"),
-                Stage::Login => ("SASL login", "to", "failed"),
-                Stage::Established => ("connection", "to", "ended unexpectedly"),
-                Stage::Timeout => ("connection", "to", "ended with a request timeout"),
-            };
+            let (noun, word, end) = failure_words(*stage);
             format!("{} of {subject}{} {end}", number_of(noun), with(word))
         }
         What::BufferFull => format!(

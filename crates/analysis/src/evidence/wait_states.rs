@@ -73,6 +73,51 @@ fn described(client: &str, key: &Key, series: &Series, samples: &[Sample]) -> Op
     Some(describe::change(Some(client), &[found]).description)
 }
 
+/// Joins the states of consecutive seconds.
+fn periods_of(states: Vec<(i64, State)>) -> Vec<(Range<i64>, State)> {
+    let mut periods: Vec<(Range<i64>, State)> = Vec::new();
+    for (second, state) in states {
+        let backoff_max = if state == State::GettingErrors {
+            RECONNECT_US / SECOND_US
+        } else {
+            BREAK_SECONDS
+        };
+        match &mut periods[..] {
+            [.., (last, known_state)] if *known_state == state => last.end = second + 1,
+            // The backoff between two attempts belongs to them.
+            [
+                ..,
+                (earlier, known_state),
+                (pause, State::Unobserved | State::NotAsking),
+            ] if *known_state == state && pause.end - pause.start < backoff_max => {
+                earlier.end = second + 1;
+                periods.pop();
+            }
+            _ => periods.push((second..second + 1, state)),
+        }
+    }
+    periods
+}
+
+/// How the client's connections ended in these seconds.
+fn connection_ends(
+    client: &str,
+    client_series: &[(&Key, &Series)],
+    during: &Range<i64>,
+) -> impl Iterator<Item = String> {
+    let ended = client_series
+        .iter()
+        .filter(|(key, _)| matches!(key.what, What::Failed(Stage::Established | Stage::Timeout)));
+    ended.filter_map(move |(key, series)| {
+        described(
+            client,
+            key,
+            series,
+            series.within(&(during.start..during.end + 1)),
+        )
+    })
+}
+
 impl Signals {
     /// Consecutive states that cover the stall. `down_us` has the periods without a running
     /// process, if those are known.
@@ -116,27 +161,6 @@ impl Signals {
                 observed.push((at, state, covered, *sample));
             }
         }
-        let mut periods: Vec<(Range<i64>, State)> = Vec::new();
-        for (second, state) in states {
-            let backoff_max = if state == State::GettingErrors {
-                RECONNECT_US / SECOND_US
-            } else {
-                BREAK_SECONDS
-            };
-            match &mut periods[..] {
-                [.., (last, known_state)] if *known_state == state => last.end = second + 1,
-                // The backoff between two attempts belongs to them.
-                [
-                    ..,
-                    (earlier, known_state),
-                    (pause, State::Unobserved | State::NotAsking),
-                ] if *known_state == state && pause.end - pause.start < backoff_max => {
-                    earlier.end = second + 1;
-                    periods.pop();
-                }
-                _ => periods.push((second..second + 1, state)),
-            }
-        }
         let wait_state = |(during, state): (Range<i64>, State)| {
             // The series with the longest wait, or else the highest count, describes the period.
             let mut samples = Vec::new();
@@ -177,17 +201,7 @@ impl Signals {
             });
             // The description of a wait also says how the connection of the unanswered requests
             // ended.
-            let ended = client_series.iter().filter(|(key, _)| {
-                matches!(key.what, What::Failed(Stage::Established | Stage::Timeout))
-            });
-            let mut ended = ended.filter_map(|(key, series)| {
-                described(
-                    client,
-                    key,
-                    series,
-                    series.within(&(during.start..during.end + 1)),
-                )
-            });
+            let mut ended = connection_ends(client, &client_series, &during);
             if state == State::WaitingForResponse
                 && !says_who_ended
                 && let Some(text) = ended.find(|text| *text != description)
@@ -203,7 +217,7 @@ impl Signals {
                 description,
             }
         };
-        periods.into_iter().map(wait_state).collect()
+        periods_of(states).into_iter().map(wait_state).collect()
     }
 
     /// An upper bound for the share of the load in which a client waited for a response, other than

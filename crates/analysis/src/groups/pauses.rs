@@ -183,33 +183,7 @@ impl<'a> PauseExplainer<'a> {
             return (Cause::MemberSessionTimeout, CauseOrigin::at(expiry.start));
         }
         let Some(ownership) = ownership else {
-            // The wire does not show every assignment, so a member that is down may have had the
-            // partition.
-            let absent = self
-                .timeline
-                .processes
-                .values()
-                .find_map(|process| self.absent(process, at_us));
-            if let Some(reason) = absent
-                && self.is_app
-                && self.has_running_member(at_us)
-            {
-                return reason;
-            }
-            let added = self
-                .timeline
-                .added
-                .get(&pause.partition)
-                .map(|(added_us, _)| CauseOrigin::at(*added_us));
-            let is_ignored = self.has_running_member(at_us)
-                && !self
-                    .rebalances
-                    .iter()
-                    .any(|(rebalance, _)| rebalance.during.contains(&at_us));
-            return added.filter(|_| is_ignored).map_or_else(
-                || self.unowned(at_us, began),
-                |added| (Cause::StaleClientMetadata, added),
-            );
+            return self.without_owner(pause, began, at_us);
         };
         let owner = &self.timeline.processes[&ownership.process];
         if let Some(since_us) = owner.down_since(at_us) {
@@ -289,6 +263,37 @@ impl<'a> PauseExplainer<'a> {
                 _ => Cause::Unknown,
             };
         (cause, began)
+    }
+
+    /// The reason at a time when no member is known to have had the partition.
+    fn without_owner(&self, pause: &Pause, began: CauseOrigin, at_us: i64) -> PauseReason {
+        // The wire does not show every assignment, so a member that is down may have had the
+        // partition.
+        let absent = self
+            .timeline
+            .processes
+            .values()
+            .find_map(|process| self.absent(process, at_us));
+        if let Some(reason) = absent
+            && self.is_app
+            && self.has_running_member(at_us)
+        {
+            return reason;
+        }
+        let added = self
+            .timeline
+            .added
+            .get(&pause.partition)
+            .map(|(added_us, _)| CauseOrigin::at(*added_us));
+        let is_ignored = self.has_running_member(at_us)
+            && !self
+                .rebalances
+                .iter()
+                .any(|(rebalance, _)| rebalance.during.contains(&at_us));
+        added.filter(|_| is_ignored).map_or_else(
+            || self.unowned(at_us, began),
+            |added| (Cause::StaleClientMetadata, added),
+        )
     }
 
     /// Why the coordinator still lists a process that is down.

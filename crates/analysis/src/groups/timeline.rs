@@ -199,19 +199,7 @@ impl Timeline {
             {
                 self.dropped += 1;
             }
-            // A pause is recorded again when a reordered record shows that it began earlier.
-            GroupEvent::Pause(pause) => match self
-                .last_pauses
-                .get(&pause.partition)
-                .filter(|index| self.pauses[**index].0 == at_us)
-            {
-                Some(index) => self.pauses[*index].1 = pause,
-                None => {
-                    self.last_pauses
-                        .insert(pause.partition.clone(), self.pauses.len());
-                    self.pauses.push((at_us, pause));
-                }
-            },
+            GroupEvent::Pause(pause) => self.add_pause(at_us, pause),
             GroupEvent::Blocked { for_us, .. } => self.blocked.push(at_us - for_us..at_us),
             GroupEvent::PartitionAdded { partition } => {
                 self.added.insert(partition, (at_us, None));
@@ -223,6 +211,22 @@ impl Timeline {
             GroupEvent::Anomaly(anomaly) => self.anomalies.push(anomaly),
             GroupEvent::Audited(audit) => self.audit = Some(audit),
             GroupEvent::Transactions(_) => {}
+        }
+    }
+
+    /// A pause is recorded again when a reordered record shows that it began earlier.
+    fn add_pause(&mut self, at_us: i64, pause: Pause) {
+        match self
+            .last_pauses
+            .get(&pause.partition)
+            .filter(|index| self.pauses[**index].0 == at_us)
+        {
+            Some(index) => self.pauses[*index].1 = pause,
+            None => {
+                self.last_pauses
+                    .insert(pause.partition.clone(), self.pauses.len());
+                self.pauses.push((at_us, pause));
+            }
         }
     }
 

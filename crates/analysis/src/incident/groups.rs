@@ -102,10 +102,8 @@ fn outage(
     {
         proofs.push(Proven::Pause(pause.proof.reason.cause));
     }
-    if rebalances
-        .iter()
-        .any(|rebalance| rebalance.trigger == Trigger::PollTimeout)
-    {
+    let mut triggers = rebalances.iter().map(|rebalance| rebalance.trigger);
+    if triggers.any(|trigger| trigger == Trigger::PollTimeout) {
         proofs.push(Proven::Pause(Cause::MaxPollInterval));
     }
     if totals.reprocessed > Some(0) {
@@ -116,14 +114,7 @@ fn outage(
         explanation += &parts.remark(Subject::Other, text);
     }
     if let Some(reason) = longest.and_then(|pause| coordinator_block(analysis, group, pause)) {
-        let clause = clause(reason, &group.name);
-        if let Some(clause) = &clause {
-            explanation += &format!(" During the pause, {clause}.");
-        }
-        parts.cause = parts
-            .cause
-            .zip(clause)
-            .map(|(waited, why)| format!("{waited}; {why}"));
+        add_coordinator_block(&mut explanation, &mut parts, clause(reason, &group.name));
         proofs.push(Proven::OffsetsReplicas);
     }
     let case = Case {
@@ -163,6 +154,14 @@ fn outage(
         group_totals: Some(totals),
         ..ClientOutage::default()
     }
+}
+
+fn add_coordinator_block(explanation: &mut String, parts: &mut Parts, clause: Option<String>) {
+    if let Some(clause) = &clause {
+        *explanation += &format!(" During the pause, {clause}.");
+    }
+    let causes = parts.cause.take().zip(clause);
+    parts.cause = causes.map(|(waited, why)| format!("{waited}; {why}"));
 }
 
 /// That of the longest pause, or else of the skipped records.

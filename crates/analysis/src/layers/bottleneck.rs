@@ -13,11 +13,12 @@ use super::results::{
 use super::scan::{self, LateLayer};
 use super::stages::{self, LayerStage, LayerStages};
 use super::step::{ExplainedWait, LayerStep};
-use super::{Layers, remarks, text};
+use super::{Layers, path, remarks, step, text};
+use crate::Analysis;
 use crate::evidence::proof::{CandidateReason, Proof, Rank};
 use crate::spread::Spread;
-use chaos_causes::Cause;
-use chaos_causes::{Reason, Why};
+use chaos_causes::{Cause, Reason, Why};
+use chaos_common::digits::seconds;
 use chaos_common::ids::BrokerId;
 use chaos_recording::files::millis;
 use chaos_recording::layer_events::Layer;
@@ -197,9 +198,9 @@ fn bottleneck_in(
         of_ms: millis(total_us),
         is_stuck,
         in_words: if is_stuck {
-            text::stuck_in(layers, path, segment)
+            stuck_in(layers, path, segment)
         } else {
-            text::delayed_in(layers, path, segment, for_us, total_us)
+            delayed_in(layers, path, segment, for_us, total_us)
         },
     }
 }
@@ -404,4 +405,45 @@ fn group_of(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> Option<St
             .group_name(path.wait.producer_key.group)
             .to_owned()
     })
+}
+
+/// The finding of each step. Empty if the metadata log was not read.
+pub(crate) fn step_findings(
+    analysis: &Analysis,
+    explainer: &path::OutageExplainer<'_>,
+) -> Vec<LayerFinding> {
+    if !analysis.layers.log.is_read {
+        return Vec::new();
+    }
+    step::steps(analysis, explainer)
+        .iter()
+        .map(|step| finding(&analysis.layers, step))
+        .collect()
+}
+
+/// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
+fn delayed_in(
+    layers: &Layers,
+    path: &ExplainedWait,
+    segment: &Proof,
+    for_us: i64,
+    total_us: i64,
+) -> String {
+    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
+    format!(
+        "{}: {} of {} s{ending}",
+        layers.index.partition_name(path.wait.partition),
+        seconds(for_us),
+        seconds(total_us)
+    )
+}
+
+/// A wait that did not end.
+fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> String {
+    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
+    format!(
+        "{}: from {} s to the end of the run{ending}",
+        layers.index.partition_name(path.wait.partition),
+        seconds(segment.from_us)
+    )
 }

@@ -210,11 +210,22 @@ impl ClientHistory {
                         .push(producer_key, seen);
                 }
             }
-            Event::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
             Event::RouteChanged { .. }
             | Event::DeliveredAfterChange { .. }
             | Event::PartitionFirstUsed { .. }
                 if !self.has_begun => {}
+            Event::MetadataRequest { .. } | Event::Disconnected { .. } => {
+                self.fold_connection(timed, index);
+            }
+            Event::AuditPair(pair) => self.fold_audit(pair, index),
+            _ => self.fold_partition(timed, index),
+        }
+    }
+
+    fn fold_connection(&mut self, timed: &TimedEvent, index: &mut Index) {
+        let time_us = timed.time_us;
+        match &timed.event {
+            Event::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
             Event::MetadataRequest {
                 group,
                 producer,
@@ -278,8 +289,7 @@ impl ClientHistory {
                     );
                 }
             }
-            Event::AuditPair(pair) => self.fold_audit(pair, index),
-            _ => self.fold_partition(timed, index),
+            _ => {}
         }
     }
 

@@ -13,7 +13,7 @@
 //! observations. The waits that are explained come from `outage`.
 
 mod access;
-mod bottleneck;
+pub(crate) mod bottleneck;
 mod caches;
 mod changes;
 mod clients;
@@ -38,7 +38,8 @@ pub mod text;
 
 use std::collections::BTreeSet;
 
-use crate::Analysis;
+use results::ProbeFinding;
+
 use crate::settings::Settings;
 use chaos_common::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 use chaos_common::ordering::CollectTree;
@@ -46,7 +47,6 @@ use chaos_recording::event::{Event, TimedEvent};
 use chaos_recording::layer_events::ControllerChange;
 use chaos_recording::step::StepLedger;
 use chaos_recording::steps::RunEvent;
-use results::{LayerFinding, ProbeFinding};
 
 /// While records wait, a layer is a bottleneck if it takes longer than this plus
 /// [`BOTTLENECK_BASELINES`]. Outages begin at half of this.
@@ -87,20 +87,6 @@ pub(crate) struct Layers {
     interruptions: interruptions::Interruptions,
     /// If so, the log holds the observed znode changes, and no node fetches it.
     pub(super) uses_zookeeper: bool,
-}
-
-/// The finding of each step. Empty if the metadata log was not read.
-pub(super) fn step_findings(
-    analysis: &Analysis,
-    explainer: &path::OutageExplainer<'_>,
-) -> Vec<LayerFinding> {
-    if !analysis.layers.log.is_read {
-        return Vec::new();
-    }
-    step::steps(analysis, explainer)
-        .iter()
-        .map(|step| bottleneck::finding(&analysis.layers, step))
-        .collect()
 }
 
 impl Layers {

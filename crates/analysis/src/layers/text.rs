@@ -2,9 +2,6 @@
 
 use super::Layers;
 use super::log::{ChangeKind, EventKind, LeaderAndIsr, LogEvent, PartitionChange};
-use super::step::ExplainedWait;
-use crate::evidence::proof::Proof;
-use chaos_common::digits::seconds;
 use chaos_common::ids::{BrokerId, LeaderEpoch};
 
 pub(super) fn nodes(nodes: &[BrokerId]) -> String {
@@ -85,31 +82,4 @@ pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
         EventKind::TopicRemoved { topic, .. } => format!("topic {topic} deleted"),
         EventKind::Other(description) => description.clone(),
     }
-}
-
-/// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
-pub(super) fn delayed_in(
-    layers: &Layers,
-    path: &ExplainedWait,
-    segment: &Proof,
-    for_us: i64,
-    total_us: i64,
-) -> String {
-    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
-    format!(
-        "{}: {} of {} s{ending}",
-        layers.index.partition_name(path.wait.partition),
-        seconds(for_us),
-        seconds(total_us)
-    )
-}
-
-/// A wait that did not end.
-pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &Proof) -> String {
-    let ending = segment.ending(layers.index.group_name(path.wait.producer_key.group));
-    format!(
-        "{}: from {} s to the end of the run{ending}",
-        layers.index.partition_name(path.wait.partition),
-        seconds(segment.from_us)
-    )
 }

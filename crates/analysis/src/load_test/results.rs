@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::limit::Evidence;
-use super::model::{Allowed, Curves, DEFAULT_MARK, LoadTest, Overload, Storage, TimePoint};
+use super::model::{Allowed, Curves, DEFAULT_MARK, Limit, LoadTest, Overload, Storage, TimePoint};
 use super::{LoadTestFold, Second};
 use crate::Analysis;
 use crate::load::quantiles;
@@ -118,6 +118,15 @@ impl Analysis {
             settings: settings(plan),
             curves: fold.curves(!plan.producers.is_empty() && missing == 0),
         };
+        test.limit = self.limit_of(&test, plan, from_us..until_us);
+        Some(test)
+    }
+
+    /// What limited the rate. `None` if the load did not reach a limit.
+    fn limit_of(&self, test: &LoadTest, plan: &Scenario, during_us: Range<i64>) -> Option<Limit> {
+        let fold = &self.load_test;
+        let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
+        let lag_growth = fold.lag_growth();
         // A group without any acknowledgement, such as one with a missing topic, shows nothing
         // about the capacity.
         let is_served = |group: &str| {
@@ -131,7 +140,7 @@ impl Analysis {
         // Records that a broker rejects would fail at any rate.
         let is_waiting = is_queueing
             || lag_growth.is_some()
-            || served().any(|group| self.has_timeouts(&group.name, from_us..until_us));
+            || served().any(|group| self.has_timeouts(&group.name, during_us.clone()));
         // A shorter load may only have filled the buffers.
         let is_limited = fold.is_load_test
             && is_waiting
@@ -142,17 +151,16 @@ impl Analysis {
             analysis: self,
             plan,
             group,
-            test: &test,
+            test,
             only_consumers_are_behind,
         };
-        test.limit = if is_limited {
+        if is_limited {
             at_max
                 .or(served().next())
                 .map(|group| evidence(group).limit())
         } else {
             None
-        };
-        Some(test)
+        }
     }
 
     /// The bytes per second of a load that may have filled a link. `None` under a quota, which

@@ -1,12 +1,13 @@
 //! Record counts by outcome, and their latencies.
 
 use super::Unknown;
-use super::scope::{Scope, count, ms, seconds};
+use super::scope::{MetricSource, Scope, count, ms, seconds};
+use super::traffic::{Traffic, WindowTraffic};
 use crate::apps::model::{App, apps_of_flow};
 use crate::findings::GroupFinding;
 use crate::histograms::merged;
-use crate::load::GroupLoad;
-use chaos_model::{Fate, Since, Statistic};
+use crate::load::{GroupLoad, quantiles};
+use chaos_model::{Fate, Since, Statistic, Window};
 use chaos_recording::apps::APP_ENGINE;
 use chaos_recording::effects::FlowResult;
 use chaos_recording::event::Totals;
@@ -299,5 +300,43 @@ fn the_times_from_1_to_100_ms_have_a_mean_of_50_5_and_a_p95_of_95() {
         let found_ms = statistic_ms(&times, statistic).unwrap();
         // A histogram keeps three digits.
         assert!((found_ms / expected_ms - 1.0).abs() < 0.001, "{found_ms}");
+    }
+}
+
+impl MetricSource<'_> {
+    pub(crate) fn traffic(&self) -> Traffic {
+        let both = self.traffic_in(&Window::Run, &[Window::WarmUp]);
+        let [baseline, after] =
+            [Window::Baseline, Window::After].map(|window| self.traffic_in(&window, &[]));
+        Traffic {
+            records_per_second: both.records_per_second,
+            bytes_per_second: both.bytes_per_second,
+            latency: both.latency,
+            baseline_latency: baseline.latency,
+            after_latency: after.latency,
+            metadata_requests_per_second_max: self.analysis.loads.metadata_requests.get(),
+            baseline,
+            after,
+        }
+    }
+
+    fn traffic_in(&self, window: &Window, except: &[Window]) -> WindowTraffic {
+        let selection = self.analysis.select(window, except);
+        let scope = Scope::new(self, window, &selection, None);
+        let throughput = scope.throughput().ok();
+        WindowTraffic {
+            seconds: throughput.map(|throughput| throughput.seconds),
+            records: throughput.map(|throughput| throughput.records),
+            records_per_second: throughput
+                .map(|throughput| (100.0 * throughput.records_per_second()).round() / 100.0),
+            bytes_per_second: throughput.and_then(|throughput| {
+                Some((count(throughput.bytes?) / throughput.seconds).round() as u64)
+            }),
+            latency: scope
+                .latencies()
+                .ok()
+                .and_then(|latencies| quantiles(latencies.response.as_ref())),
+            end_to_end: quantiles(scope.end_to_end_times().as_ref()),
+        }
     }
 }

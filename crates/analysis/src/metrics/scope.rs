@@ -7,12 +7,12 @@ use std::ops::Range;
 use super::load::Latencies;
 use super::outages::Outages;
 use super::{MetricKey, Selection, Unknown};
-use crate::Analysis;
 use crate::account::Account;
 use crate::coverage::length_us;
-use crate::findings::{Findings, GroupFinding};
+use crate::findings::GroupFinding;
 use crate::groups::model::GroupTotals;
 use crate::storm::aggregate::RequestStats;
+use crate::{Analysis, Findings};
 use chaos_model::{MetricId, RequestSource, Window};
 
 #[derive(Debug)]

@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat_n;
 
-use serde::{Deserialize, Serialize};
-
-use super::{OutageIntervals, Pair, StepOutage, is_in_use};
+use super::{OutageIntervals, OutageMetrics, Pair, StepOutage, is_in_use};
 use crate::Analysis;
 use crate::incident::attribution::Attribution;
 use crate::spread::Spread;
@@ -14,28 +12,6 @@ use chaos_common::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
 use chaos_common::ordering::Order;
 use chaos_recording::files::{RecoveryRow, millis};
 use chaos_recording::step::StepLedger;
-
-/// Outages of one group at one step. A *pair* is a producer and a partition that it uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OutageMetrics {
-    /// The group's name.
-    pub group: String,
-    /// Pairs in use at the time. For a step with children, pairs times rounds.
-    pub pairs: u64,
-    /// Pairs with an outage.
-    pub stalled: u64,
-    /// Pairs whose outage another step started.
-    pub began_before: u64,
-    /// The distribution of each pair's longest outage, counting 0 for pairs without one.
-    pub outage_ms: Option<Spread>,
-    /// This step's share of the outages that it started.
-    pub(crate) own_ms: Option<Spread>,
-    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs
-    /// that recovered.
-    pub request_to_ok_ms: Option<Spread>,
-    /// Pairs that had no acknowledgement afterwards.
-    pub never_recovered: u64,
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutageReport {

@@ -16,15 +16,15 @@
 //! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter
 //! of [`Event::Gap`] knows the due times.
 
-mod metrics;
-
-pub use metrics::OutageMetrics;
-pub(crate) use metrics::{OutageReport, report, rows};
+pub(crate) mod metrics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
 use crate::layers::index::Names;
+use crate::spread::Spread;
 use chaos_common::ids::{PartitionIndex, ProducerIndex, TopicName};
 use chaos_common::ordering::{CollectTree, Order};
 use chaos_recording::apps::owner_of;
@@ -287,6 +287,28 @@ impl OutageIntervals {
         entry.since_us = entry.since_us.min(due_us);
         true
     }
+}
+
+/// Outages of one group at one step. A *pair* is a producer and a partition that it uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageMetrics {
+    /// The group's name.
+    pub group: String,
+    /// Pairs in use at the time. For a step with children, pairs times rounds.
+    pub pairs: u64,
+    /// Pairs with an outage.
+    pub stalled: u64,
+    /// Pairs whose outage another step started.
+    pub began_before: u64,
+    /// The distribution of each pair's longest outage, counting 0 for pairs without one.
+    pub outage_ms: Option<Spread>,
+    /// This step's share of the outages that it started.
+    pub(crate) own_ms: Option<Spread>,
+    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs
+    /// that recovered.
+    pub request_to_ok_ms: Option<Spread>,
+    /// Pairs that had no acknowledgement afterwards.
+    pub never_recovered: u64,
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Which intervals are outages, and to which step they belong.
 
-use crate::Analysis;
-use crate::findings::{Findings, OutageMetrics, Verdict};
+use crate::findings::{OutageMetrics, Verdict};
 use crate::tests::findings;
+use crate::{Analysis, Findings};
 use chaos_recording::event::{Event, StepOutcome};
 use chaos_recording::sample::{Pair, Sample};
 

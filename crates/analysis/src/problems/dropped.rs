@@ -1,10 +1,9 @@
 //! Explains the records that a producer gave up on during a failover.
 
 use super::{Key, Kind, Problem};
-use crate::Analysis;
 use crate::account::Account;
-use crate::findings::Findings;
 use crate::incident::advice::{Case, ClientCause, Proven, fix_for, is_failover};
+use crate::{Analysis, Findings};
 use chaos_common::digits::moment_ms;
 
 pub(super) fn explain(problems: &mut [Problem], analysis: &Analysis, findings: &Findings) {

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Kind, OBSERVATIONS_MAX, Problem, ProblemObservation};
+use crate::Findings;
 use crate::apps::model::App;
 use crate::errors::{ClientError, Counted};
 use crate::explanation::model::{Change, ChangeKind, Subject};
-use crate::findings::Findings;
 use chaos_kafka::wire::names::error_named;
 
 /// `problems` are ranked.

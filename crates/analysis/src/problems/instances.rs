@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{Key, Kind, Problem, ProblemObservation};
+use crate::Findings;
 use crate::apps::model::App;
 use crate::apps::stops::{InstanceStop, Silent, StopFailure};
 use crate::explanation::model::Subject;
-use crate::findings::Findings;
 use crate::incident::advice::{ClientCause, fix_for};
 use chaos_app_tracker::timing::FAILOVER_TIME;
 use chaos_common::digits::{counted, moment_ms};

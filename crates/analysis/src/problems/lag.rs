@@ -1,8 +1,8 @@
 //! The clients that make progress, but more slowly than their work arrives.
 
 use super::{Kind, Problem};
+use crate::Findings;
 use crate::apps::model::App;
-use crate::findings::Findings;
 use crate::load_test::model::{LoadTest, is_hot_partition};
 use chaos_common::digits::{grouped, moment_ms, span_us};
 

@@ -1,11 +1,10 @@
 //! The clients whose usual record took much longer during a step, without a stall to explain that.
 
 use super::{Kind, Problem};
-use crate::Analysis;
-use crate::findings::Findings;
 use crate::incident::model::Incident;
 use crate::load::{GroupLoad, has_risen, quantiles};
 use crate::parts::RunPart;
+use crate::{Analysis, Findings};
 use chaos_common::digits::span_us;
 use chaos_common::ids::StepNumber;
 use chaos_recording::files::millis;

@@ -3,9 +3,10 @@
 
 use super::errors::worst_of;
 use super::{Kind, Problem, ProblemObservation};
+use crate::Findings;
 use crate::apps::model::App;
 use crate::explanation::model::{LogLines, Subject};
-use crate::findings::{Findings, Verdict};
+use crate::findings::Verdict;
 use crate::incident::model::Incident;
 use chaos_common::digits::{counted, grouped};
 

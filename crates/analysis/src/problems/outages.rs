@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::model::IncidentShare;
 use super::{Kind, Problem, ProblemObservation, instances};
+use crate::Findings;
 use crate::explanation::model::{CauseSegment, Change, ChangeKind, Subject, cause_ms, stated_ms};
-use crate::findings::{Findings, GroupFinding};
+use crate::findings::GroupFinding;
 use crate::incident::model::Incident;
 use crate::incident::outage::{ClientKind, ClientOutage};
 use chaos_causes::Cause;

@@ -1,9 +1,8 @@
 //! Names the size limit that has rejected the records of a built-in producer.
 
 use super::{Key, Kind, Problem};
-use crate::Analysis;
 use crate::evidence::broker_code;
-use crate::findings::Findings;
+use crate::{Analysis, Findings};
 use chaos_common::digits::counted;
 use chaos_kafka::wire::error::ErrorCode;
 use chaos_model::{EngineKind, ProducerSpec, SizeLimit};

@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 
 use super::{Key, Kind, Problem};
 
+use crate::Findings;
 use crate::apps::model::App;
 use crate::count::Count;
 use crate::effects::Flow;
-use crate::findings::{Findings, Verdict};
+use crate::findings::Verdict;
 use crate::incident::damage::model::{Damage, DamageCause};
 
 use chaos_common::digits::{counted, grouped, joined, seconds};

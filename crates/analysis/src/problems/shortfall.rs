@@ -1,8 +1,8 @@
 //! The problem of a steady writer that did not make up a stall.
 
 use super::{Kind, Problem, ProblemObservation};
+use crate::Findings;
 use crate::account::Shortfall;
-use crate::findings::Findings;
 use chaos_common::digits::{counted, grouped};
 
 pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {

@@ -1,7 +1,8 @@
 //! Formats the Metadata storm findings as sentences, without further analysis.
 
 use super::findings::{ClientFinding, StormFinding};
-use crate::findings::{Findings, RequesterFinding, StepFinding};
+use crate::Findings;
+use crate::findings::{RequesterFinding, StepFinding};
 use crate::roles::step_phrase;
 use chaos_common::digits::{self, grouped};
 

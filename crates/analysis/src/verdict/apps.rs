@@ -4,7 +4,7 @@ use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::apps::model::{App, AppExit, OpenTransaction, Timed};
 use crate::findings::Verdict;
-use crate::problems::{Key, Problem};
+use crate::problems::model::{Key, Problem};
 use chaos_common::digits::seconds;
 use chaos_recording::effects::CommandKind;
 use chaos_recording::event::StepOutcome;

@@ -12,7 +12,7 @@ use crate::findings::{ExpectationFinding, GroupFinding, Verdict};
 use crate::groups::model::{ConsumerGroup, TimedFailure};
 use crate::lateness::STALL_MAX_US;
 use crate::parts::RunPart;
-use crate::problems::Problem;
+use crate::problems::model::Problem;
 use crate::summary::pairs;
 use crate::workers::Worker;
 use chaos_recording::apps::{APP_ENGINE, owner_of};

@@ -9,8 +9,9 @@ use crate::apps::model::RejectedRecords;
 use crate::count::Count;
 use crate::expect::Expected;
 use crate::metrics::{MetricKey, MetricSource, Unknown};
-use crate::problems::{Key, Kind, Problem};
+use crate::problems::model::{Key, Problem};
 use chaos_common::digits::counted;
+use chaos_model::problem::Kind;
 use chaos_model::{Audited, Fate, GroupMetric, MetricId, ProducerSpec, Window};
 
 const FAILED: MetricId = MetricId::Records(Fate::Failed);

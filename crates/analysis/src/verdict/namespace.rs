@@ -4,7 +4,7 @@
 use super::checks::{APP_CRASHED, APP_EXITED, CHECK_FAILED, FLOW_BROKEN, NAMESPACE_DENIED};
 use super::{CheckSubject, Class, Evidence, Reason};
 use crate::apps::model::App;
-use crate::problems::Key;
+use crate::problems::model::Key;
 use chaos_recording::effects::{CommandKind, FindingKind};
 use chaos_recording::files::millis;
 use chaos_recording::steps::DeniedRequests;

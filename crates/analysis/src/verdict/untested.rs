@@ -3,8 +3,8 @@
 use super::checks::reason_if;
 use super::{Evidence, step_name};
 use crate::Analysis;
-use crate::apps::exposure::Exposure;
 use crate::apps::model::App;
+use crate::apps::model::Exposure;
 use chaos_common::clock::SECOND_US;
 use chaos_common::digits::listed;
 use chaos_recording::apps::AppSecond;

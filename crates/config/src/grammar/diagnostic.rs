@@ -128,7 +128,8 @@ impl Problems {
             .collect()
     }
 
-    fn line(&self, problem: &Problem) -> String {
+    /// The problem on one line, with its position.
+    pub fn line(&self, problem: &Problem) -> String {
         if let Some(Origin { path, line, .. }) = &problem.origin {
             return format!("{path}:{line}:1: {}", problem.message);
         }

@@ -1,7 +1,8 @@
 //! The rows of the headline that show throughput and latency. Each row covers one window.
 
 use super::HeadlineRow;
-use chaos_analysis::findings::{Findings, Quantiles};
+use chaos_analysis::Findings;
+use chaos_analysis::findings::Quantiles;
 use chaos_analysis::load_test::model::{Backlog, Drained, LoadTest};
 use chaos_analysis::metrics::traffic::{Traffic, WindowTraffic};
 use chaos_common::digits::{bytes, counted, grouped, span_us};

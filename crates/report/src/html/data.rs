@@ -8,8 +8,9 @@ use super::incidents::by_severity;
 use super::layers::{STAGES_MAX, shown};
 use super::table::truncated;
 use crate::text::steps::step_label;
+use chaos_analysis::Findings;
 use chaos_analysis::Spread;
-use chaos_analysis::findings::{Findings, GroupFinding};
+use chaos_analysis::findings::GroupFinding;
 use chaos_analysis::incident::model::Incident;
 use chaos_analysis::layers::results::{LayerFinding, SegmentFinding, StageFinding};
 use chaos_analysis::series::charts::{

@@ -9,7 +9,7 @@ use super::steps::link;
 use super::table::{more, table, truncated};
 use crate::text::layers::{caches, delay_text, most_delayed, rows, title};
 use crate::text::table::{Table, Titled};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::layers::results::{LayerFinding, Waterfall};
 use chaos_recording::layer_events::Layer;
 

@@ -40,7 +40,7 @@ use self::assets::RUN_SCRIPTS;
 use self::frame::{HtmlPage, document};
 use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
 use crate::headline::Headline;
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::series::charts::SeriesFinding;
 use chaos_recording::error_sums::ErrorLedger;
 use chaos_recording::event::RunStarted;

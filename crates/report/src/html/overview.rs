@@ -12,7 +12,7 @@ use super::{Content, incidents, problems};
 use crate::headline::HeadlineRow;
 use crate::text::table::Titled;
 use crate::text::{apps, by_setting};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 
 pub(crate) fn section(
     input @ Input {

@@ -13,7 +13,7 @@ use crate::headline::Headline;
 use crate::sections::{SECTIONS, Section};
 use crate::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::text::table::{Table, Titled};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::incident::model::IncidentRow;
 use chaos_analysis::problems::Problem;
 use chaos_common::digits::{grouped, moment_ms};

@@ -9,7 +9,8 @@ use super::Content;
 use super::chart::placeholder;
 use super::table::{ROWS_MAX, more, table};
 use crate::text::steps::{self, is_listed};
-use chaos_analysis::findings::{Findings, StepFinding};
+use chaos_analysis::Findings;
+use chaos_analysis::findings::StepFinding;
 use chaos_common::ordering::{CollectTree, Order};
 
 pub(crate) fn section(content: Content<'_>) -> Markup {

@@ -4,7 +4,8 @@ use maud::{Markup, html};
 
 use super::inline_code::with_code;
 use super::table::{more, truncated};
-use chaos_analysis::findings::{ExpectationFinding, Findings};
+use chaos_analysis::Findings;
+use chaos_analysis::findings::ExpectationFinding;
 
 const SHOWN_MAX: usize = 200;
 

@@ -14,7 +14,8 @@ use self::xml::Element;
 use super::problem::{Detail, block_lines};
 use super::summary::{Summary, View};
 use super::text::Place;
-use chaos_analysis::findings::{CheckFinding, Findings, Verdict};
+use chaos_analysis::Findings;
+use chaos_analysis::findings::{CheckFinding, Verdict};
 use chaos_recording::event::RunStarted;
 
 /// A run to report as a test suite.

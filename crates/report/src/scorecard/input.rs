@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::FAULTS;
 use crate::problem::one_line;
 use chaos_analysis::account::Account;
-use chaos_analysis::apps::exposure::Exposure;
+use chaos_analysis::apps::model::Exposure;
 use chaos_analysis::count::Count;
 use chaos_analysis::findings::{CheckFinding, Verdict};
 use chaos_analysis::incident::outage::WholeOutages;

@@ -4,7 +4,7 @@
 use super::{AppScore, FaultScore, Scorecard};
 use crate::junit::cases::{self, ERROR, FAILURE, SKIPPED};
 use crate::problem::{Detail, block_lines};
-use chaos_analysis::apps::exposure::Exposure;
+use chaos_analysis::apps::model::Exposure;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::{Kind, Problem};
 

@@ -30,7 +30,7 @@ use serde::Serialize;
 
 pub use self::input::Run;
 pub use self::layout::PLAN;
-use chaos_analysis::apps::exposure::Exposure;
+use chaos_analysis::apps::model::Exposure;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;
 use chaos_model::suite::{FAULTS, SuiteFault};

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::input::{App, Client, Exit, FaultSample, Flow, Run, RunFile};
 use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
-use chaos_analysis::apps::exposure::Exposure;
+use chaos_analysis::apps::model::Exposure;
 use chaos_analysis::findings::Verdict;
 use chaos_common::digits::{grouped, moment_ms};
 use chaos_common::ordering::{Order, Tree};

@@ -3,7 +3,7 @@
 use super::{AppScore, BugScore, FaultScore, Scorecard};
 use crate::text::apps::NOT_CHECKED;
 use crate::text::table::{Cell, Row, Table, Titled, Tone};
-use chaos_analysis::apps::exposure::Exposure;
+use chaos_analysis::apps::model::Exposure;
 use chaos_analysis::count::Count;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;

@@ -3,11 +3,12 @@
 use super::consumer_groups::known;
 use super::head::or_dash;
 use super::table::{Cell, Row, Table, Titled, Tone};
+use chaos_analysis::Findings;
 use chaos_analysis::account::Account;
 use chaos_analysis::apps::model::{App, Timed};
 use chaos_analysis::count::Count;
 use chaos_analysis::effects::Flow;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_common::digits::{bytes, counted, grouped, moment_ms, span_ms};
 use chaos_common::ordering::Order;
 use chaos_recording::apps::Resumed;

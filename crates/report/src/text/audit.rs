@@ -1,8 +1,8 @@
 //! The audit tables: topic contents after the load, compared with the outcomes that producers saw.
 
 use super::table::{Table, Titled};
+use chaos_analysis::Findings;
 use chaos_analysis::audit::{findings::LostFinding, remarks};
-use chaos_analysis::findings::Findings;
 use chaos_common::digits::{grouped, moment_ms};
 use chaos_recording::files::cell;
 

@@ -1,11 +1,12 @@
 //! The table of producer groups that differ in one setting, and what follows from it.
 
 use super::table::{Table, Titled};
+use chaos_analysis::Findings;
 use chaos_analysis::by_setting::{BySetting, GroupRow, Wait};
 use chaos_analysis::compare::runs::Unit;
 use chaos_analysis::compare::values::value;
 use chaos_analysis::count::Count;
-use chaos_analysis::findings::{Findings, Verdict};
+use chaos_analysis::findings::Verdict;
 use chaos_analysis::problems::Kind;
 use chaos_analysis::settings::MAX_AGE;
 use chaos_common::digits::{moment_ms, span_us};

@@ -2,7 +2,7 @@
 
 use super::head::or_dash;
 use super::table::{Table, Titled};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::groups::model::{ConsumerGroup, length_ms};
 use chaos_causes::code;
 use chaos_common::digits::{grouped, moment_ms, span_ms};

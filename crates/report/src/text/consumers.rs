@@ -2,8 +2,9 @@
 
 use super::head::or_dash;
 use super::table::{Table, Titled};
+use chaos_analysis::Findings;
 use chaos_analysis::consumers::ConsumerError;
-use chaos_analysis::findings::{Findings, Quantiles};
+use chaos_analysis::findings::Quantiles;
 use chaos_common::digits::{grouped, span_us};
 
 /// Each consumer, by window.

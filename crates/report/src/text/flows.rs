@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use super::table::{Table, Titled};
+use chaos_analysis::Findings;
 use chaos_analysis::P99_COUNT_MIN;
 use chaos_analysis::effects::{AttributedFinding, Flow};
-use chaos_analysis::findings::Findings;
 use chaos_common::digits::{grouped, joined, moment_ms, span_ms};
 use chaos_recording::effects::Example;
 use chaos_recording::error::Result;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use super::head::or_dash;
 use super::table::{Table, Titled};
+use chaos_analysis::Findings;
 use chaos_analysis::Spread;
 use chaos_analysis::consumers::error_name;
-use chaos_analysis::findings::{Findings, ProcessFinding, Quantiles, WindowFinding};
+use chaos_analysis::findings::{ProcessFinding, Quantiles, WindowFinding};
 use chaos_common::digits::{bytes, grouped, span_ms, span_us};
 use chaos_common::ordering::Order;
 use chaos_recording::apps::APP_ENGINE;

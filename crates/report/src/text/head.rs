@@ -3,7 +3,7 @@
 use super::TextPage;
 use super::table::{Table, Titled};
 use crate::html::head::to_the_second;
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_recording::event::RunStarted;
 
 pub(super) fn identity(page: &mut TextPage, run: Option<&RunStarted>) {

@@ -8,7 +8,7 @@ use super::TextPage;
 use super::format::{bullet, wrapped};
 use super::steps::step_label;
 use super::table::{Table, WIDTH};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::layers::results::{
     LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall,
 };

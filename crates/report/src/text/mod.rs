@@ -23,7 +23,7 @@ pub(crate) mod workers;
 use std::path::Path;
 
 use crate::sections::{SECTIONS, Section};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_recording::event::RunStarted;
 use style::Style;
 use table::{Titled, push_section};

@@ -3,7 +3,7 @@
 use super::groups::counts_by_name;
 use super::head::or_dash;
 use super::table::{Table, Titled};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_common::digits::{bytes, grouped};
 
 pub(crate) fn requesters(findings: &Findings) -> Titled {

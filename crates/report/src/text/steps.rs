@@ -1,7 +1,8 @@
 //! The tables of steps and their outages.
 
 use super::table::{Cell, Row, Table, Titled, Tone};
-use chaos_analysis::findings::{Findings, OutageMetrics, StepFinding};
+use chaos_analysis::Findings;
+use chaos_analysis::findings::{OutageMetrics, StepFinding};
 use chaos_common::digits::{grouped, moment_ms, span_ms};
 
 /// The steps that `shown` accepts, with a row for each group.

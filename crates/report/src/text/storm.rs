@@ -2,7 +2,7 @@
 
 use super::groups::{UNKNOWN, min_median_max, or_unknown};
 use super::table::{Table, Titled};
-use chaos_analysis::findings::Findings;
+use chaos_analysis::Findings;
 use chaos_analysis::storm::findings::{BrokerFinding, ClientFinding, StormFinding};
 use chaos_common::digits::{bytes, grouped, span_us};
 

@@ -5,7 +5,7 @@
 mod app_fixes;
 mod client_trials;
 mod cluster_trials;
-mod command;
+pub(crate) mod command;
 mod libraries;
 mod mechanisms;
 mod rules;

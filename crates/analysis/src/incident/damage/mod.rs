@@ -4,6 +4,7 @@
 //! that removed them. The audit cannot date duplicates, so they are attributed to the incidents in
 //! which their producers retried.
 
+mod finding;
 pub(crate) mod model;
 mod proof;
 pub(super) mod skips;
@@ -11,6 +12,7 @@ pub(super) mod skips;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use self::finding::{DamageBuilder, DamageFinding};
 use self::model::{Damage, DamageCause};
 use self::proof::loss::Loss;
 use self::proof::{DamageProof, flows};
@@ -30,43 +32,6 @@ use chaos_recording::audit::AuditCounts;
 
 /// A request that a step interrupts was sent this long before it, at most.
 const IN_FLIGHT_MS: i64 = 1_000;
-
-struct DamageBuilder<'a> {
-    analysis: &'a Analysis,
-    incidents: &'a [Incident],
-}
-
-/// Damage before its explanation and advice are added.
-#[derive(Clone, Debug)]
-struct DamageFinding {
-    kind: Kind,
-    proof: DamageProof,
-    records: u64,
-    group: Option<String>,
-    partition: Option<TopicPartition>,
-    incidents: Vec<u32>,
-    /// The plan itself has deleted the records.
-    is_planned: bool,
-    /// The records were lost after only their leader had acknowledged them.
-    had_one_replica: bool,
-}
-
-impl DamageFinding {
-    /// Without a partition and incidents.
-    fn new(kind: Kind, proof: DamageProof, records: u64, group: Option<&str>) -> Self {
-        let group = group.map(str::to_owned);
-        Self {
-            kind,
-            proof,
-            records,
-            group,
-            partition: None,
-            incidents: Vec::new(),
-            is_planned: false,
-            had_one_replica: false,
-        }
-    }
-}
 
 /// All damage, the worst first.
 pub(crate) fn find_all(

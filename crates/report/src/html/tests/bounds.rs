@@ -2,14 +2,14 @@
 
 use super::{assert_links_resolve, lost, markup};
 use crate::html::{Content, page};
-use chaos_analysis::Analysis;
-use chaos_analysis::findings::{Findings, GroupFinding, StepFinding};
+use chaos_analysis::findings::{GroupFinding, StepFinding};
 use chaos_analysis::layers::results::{SegmentFinding, StageFinding};
 use chaos_analysis::series::charts::{
     CountLane, GeneratorLines, GroupLines, Lane, LeaderLane, NodeLine, OutageColumn, OutageRow,
     OutageStep, PercentileCurve, PhaseSpan, RequesterLines, SeriesFinding,
 };
 use chaos_analysis::series::number::Number;
+use chaos_analysis::{Analysis, Findings};
 use chaos_recording::error_sums::ErrorLedger;
 use chaos_recording::event::{Event, RunStarted, TimedEvent};
 use chaos_recording::layer_events::Layer;

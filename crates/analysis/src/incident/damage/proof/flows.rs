@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{DamageCause, DamageProof, Kind};
 use crate::apps::model::App;
 use crate::effects::{AttributedFinding, Flow};
-use crate::incident::damage::DamageFinding;
+use crate::incident::damage::finding::DamageFinding;
 use chaos_common::digits::{counted, seconds};
 use chaos_recording::effects::{FindingKind, FlowFinding, LossEvent, LossEventKind};
 

@@ -7,7 +7,7 @@ use super::{DamageCause, DamageProof, Kind};
 use crate::Analysis;
 use crate::apps::model::App;
 use crate::audit::{Election, LossAtPosition, Restart};
-use crate::incident::damage::{DamageBuilder, DamageFinding};
+use crate::incident::damage::finding::{DamageBuilder, DamageFinding};
 use crate::retention;
 use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
 use chaos_common::ordering::Order;
@@ -178,6 +178,30 @@ impl DamageBuilder<'_> {
         BTreeSet::from_iter(incidents.map(|incident| incident.number)).len()
     }
 
+    /// The restart of a broker that then led the partition. If another broker took over at once,
+    /// its election lost the records, not the former leader's disk.
+    fn restart_before_leading(&self, loss: &Loss<'_>) -> Option<&Restart> {
+        let has_led_again = |restart: &&Restart| {
+            let mut later = loss
+                .elections
+                .iter()
+                .filter(|election| election.at_us > restart.at_us);
+            let led = if loss.place.is_some() {
+                later.next()
+            } else {
+                later.find(|election| election.leader == restart.node)
+            };
+            Some(restart.at_us) > loss.due_us.0
+                && led.is_some_and(|election| election.leader == restart.node)
+        };
+        self.analysis
+            .audit
+            .restarts()
+            .iter()
+            .filter(has_led_again)
+            .max_by_key(|restart| restart.lost_whole_disk)
+    }
+
     /// The cause, the time of its event, and what was observed. The most specific evidence is
     /// checked first.
     fn cause_of(&self, loss: &Loss<'_>) -> (DamageCause, Option<i64>, String) {
@@ -201,28 +225,7 @@ impl DamageBuilder<'_> {
             .partition
             .as_ref()
             .map_or_else(String::new, |partition| format!(" of {partition}"));
-        // If another broker took over at once, its election lost the records, not the former
-        // leader's disk.
-        let has_led_again = |restart: &&Restart| {
-            let mut later = loss
-                .elections
-                .iter()
-                .filter(|election| election.at_us > restart.at_us);
-            let led = if loss.place.is_some() {
-                later.next()
-            } else {
-                later.find(|election| election.leader == restart.node)
-            };
-            Some(restart.at_us) > loss.due_us.0
-                && led.is_some_and(|election| election.leader == restart.node)
-        };
-        let restart = self
-            .analysis
-            .audit
-            .restarts()
-            .iter()
-            .filter(has_led_again)
-            .max_by_key(|restart| restart.lost_whole_disk);
+        let restart = self.restart_before_leading(loss);
         let unclean = loss.elections.iter().find(|election| election.is_unclean);
         let first = loss.elections.first();
         let incidents = self.candidate_incidents(loss);
