@@ -367,7 +367,7 @@ impl Reads {
             read.first_error = Some(at);
         }
         read.wait.interrupt(at);
-        read.jumps.has_no_valid_offset |= code == ErrorCode::OFFSET_OUT_OF_RANGE;
+        read.jumps.is_out_of_range |= code == ErrorCode::OFFSET_OUT_OF_RANGE;
         let (group, producer) = outbox.reader();
         let topic = partition.topic.clone();
         outbox.client_event(
@@ -417,7 +417,8 @@ impl Reads {
     ) {
         // A failed request does not show that the group has no offset.
         if let Some(read) = self.all.get_mut(partition) {
-            read.jumps.has_no_valid_offset = offset.is_none() && !has_failed;
+            read.jumps.has_found_no_commit = offset.is_none() && !has_failed;
+            read.jumps.is_out_of_range = false;
         }
         match (self.all.get_mut(partition), offset) {
             (Some(read), Some(_)) => read.backlog.committed = offset,

@@ -36,9 +36,11 @@ pub(crate) struct Jumps {
     /// The topic was created again, and no record of it has been received. Offsets of the former
     /// topic say nothing about it.
     is_recreated: bool,
-    /// Since it last received records, the coordinator has had no offset for it, or the leader has
-    /// found its offset out of range.
-    pub(crate) has_no_valid_offset: bool,
+    /// Since it last received records, the coordinator has had no offset for it.
+    pub(crate) has_found_no_commit: bool,
+    /// Since it last received records or asked the coordinator, the leader has found its offset out
+    /// of range.
+    pub(crate) is_out_of_range: bool,
     /// The end of the log when the application last asked for it.
     pub(crate) listed_end: Option<i64>,
     /// The offset after the records that the last reader had received when it got its stop signal.
@@ -65,6 +67,9 @@ impl Jumps {
             position,
             ..
         } = *backlog;
+        // Spring Kafka commits the position that it has been reset to. No record is behind that.
+        let committed = committed.filter(|_| !self.has_found_no_commit);
+        let has_no_valid_offset = self.has_found_no_commit || self.is_out_of_range;
         // The batches of old message formats are not decoded, so there only a new reader's offset
         // can be judged.
         let expected = if is_new_reader || delivered.is_some() {
@@ -79,14 +84,14 @@ impl Jumps {
             expected
         };
         let mut reached = expected.map(|from| from.max(position.max(delivered).unwrap_or(from)));
-        let mut is_reset = self.has_no_valid_offset || (committed.is_none() && delivered.is_none());
+        let mut is_reset = has_no_valid_offset || (committed.is_none() && delivered.is_none());
         let delivered_at_stop = if is_new_reader {
             self.delivered_at_stop.take()
         } else {
             None
         };
         // Nothing is committed, so nothing tells a new reader where the former one has stopped.
-        let is_taking_over = is_new_reader || (backlog.is_subscribed && self.has_no_valid_offset);
+        let is_taking_over = is_new_reader || (backlog.is_subscribed && has_no_valid_offset);
         if is_taking_over
             && committed.is_none()
             && backlog.knows_received()
@@ -98,7 +103,7 @@ impl Jumps {
         if self.is_recreated {
             self.all.pop_if(|jump| jump.is_in_new_topic);
             reached = Some(0);
-            is_reset = self.has_no_valid_offset;
+            is_reset = has_no_valid_offset;
         }
         if let Some(reached) =
             reached.filter(|reached| offset > *reached && self.all.len() < JUMPS_MAX)
@@ -121,7 +126,8 @@ impl Jumps {
     /// A response can arrive after the request that follows it on another connection.
     pub(crate) fn received(&mut self, offsets: Range<i64>) {
         self.is_recreated = false;
-        self.has_no_valid_offset = false;
+        self.has_found_no_commit = false;
+        self.is_out_of_range = false;
         for jump in self
             .all
             .iter_mut()

@@ -120,3 +120,63 @@ pub(super) fn awaited_until(tracker: &Tracker, now: Moment, ending: Ending) -> O
     let until = (now + left.max()?).min(ending.planned + tracker.settings.grace);
     (until > now).then_some(until)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chaos_common::clock::SECOND_US;
+    use chaos_recording::apps::Response;
+
+    const SESSION: Option<Duration> = Some(Duration::from_secs(45));
+
+    /// The APIs of its last responses, with their ages in seconds.
+    fn activity(responses: &[(&str, i64)]) -> LastActivity {
+        let response = |(api, seconds): &(&str, i64)| Response {
+            api: (*api).to_owned(),
+            error: None,
+            ago_us: seconds * SECOND_US,
+        };
+        LastActivity {
+            responses: responses.iter().map(response).collect(),
+            ..LastActivity::default()
+        }
+    }
+
+    fn stop_and_hang(activity: &LastActivity) -> Option<(bool, bool)> {
+        Silence::of_member(activity, SESSION).map(|silence| (silence.is_stop(), silence.is_hang()))
+    }
+
+    #[test]
+    fn a_member_has_stopped_after_its_session_and_hangs_after_the_time_to_rejoin() {
+        for (seconds, expected) in [
+            (44, (false, false)),
+            (46, (true, false)),
+            (50, (true, true)),
+        ] {
+            // Its client goes on refreshing its metadata.
+            let silent = activity(&[("Heartbeat", seconds), ("Metadata", 1)]);
+            assert_eq!(stop_and_hang(&silent), Some(expected), "{seconds} s");
+        }
+    }
+
+    #[test]
+    fn a_member_without_partitions_is_not_silent() {
+        let spare = activity(&[("Fetch", 300), ("Heartbeat", 2)]);
+        assert_eq!(stop_and_hang(&spare), Some((false, false)));
+    }
+
+    #[test]
+    fn a_member_that_has_left_does_not_get_its_session() {
+        let mut left = activity(&[("Heartbeat", 12), ("LeaveGroup", 11)]);
+        left.left_ago_us = Some(11 * SECOND_US);
+        assert_eq!(stop_and_hang(&left), Some((true, false)));
+    }
+
+    #[test]
+    fn a_waiting_member_and_a_producer_have_no_silence() {
+        let mut joining = activity(&[("Heartbeat", 100)]);
+        joining.waiting.push("JoinGroup".to_owned());
+        assert_eq!(stop_and_hang(&joining), None);
+        assert_eq!(stop_and_hang(&activity(&[("Produce", 100)])), None);
+    }
+}
