@@ -262,9 +262,9 @@ results-report: results-build browser ## record the sample report and its pictur
 	  picture results/rolling-restart/report.html results/rolling-restart/report.png
 
 .PHONY: results-settings
-results-settings: setup build ## test the fixes for eight client libraries; rewrites docs/client-settings.md and its data (25 minutes)
+results-settings: setup build ## test the fixes for eight client libraries and Spring Kafka; rewrites docs/client-settings.md and its data (25 minutes)
 	scripts/setup examples
-	examples/build java kafkajs settings
+	examples/build java spring kafkajs settings
 	python3 -B examples/settings/experiment.py --chaos $(CHAOS) --work $(RESULTS_WORK)/settings --out results/client-settings \
 	  --recordings tests/data/apps/histories/settings
 	python3 -B examples/settings/page.py >docs/client-settings.md

@@ -99,10 +99,11 @@ def pack(folder: Path, archive: Path) -> None:
             out.addfile(entry, io.BytesIO(relative))
 
 
-def experiment(chaos: str, mechanism: str, work: Path) -> dict[str, Any]:
+def experiment(chaos: str, mechanism: str, libraries: list[str], stem: Path) -> dict[str, Any]:
+    """The names of the two runs' folders begin with `stem`."""
     limit = EXPERIMENTS["mechanism"][mechanism]["limit"]
-    by_library = {name: first_apps(mechanism, name) for name in EXPERIMENTS["library"]}
-    findings, harms = run(chaos, mechanism, [app for apps in by_library.values() for app in apps], work / f"{mechanism}-before")
+    by_library = {name: first_apps(mechanism, name) for name in libraries}
+    findings, harms = run(chaos, mechanism, [app for apps in by_library.values() for app in apps], Path(f"{stem}-before"))
 
     cells: dict[str, dict[str, Any]] = {}
     fixed = []
@@ -118,7 +119,7 @@ def experiment(chaos: str, mechanism: str, work: Path) -> dict[str, Any]:
                 fixed.append(fixed_app(app, fix))
 
     if fixed:
-        _, harms = run(chaos, mechanism, fixed, work / f"{mechanism}-after")
+        _, harms = run(chaos, mechanism, fixed, Path(f"{stem}-after"))
         for app in fixed:
             cells[app.library.name]["fix"]["harm"] = harms[app.name]
     return {"limit": limit, "kafka": findings["versions"]["kafka"], "libraries": cells}
@@ -130,16 +131,25 @@ def main() -> None:
     parser.add_argument("--work", required=True, type=Path, help="where the runs are kept; the same command goes on there")
     parser.add_argument("--out", required=True, type=Path, help="the folder for one JSON file per mechanism")
     parser.add_argument("--recordings", type=Path, help="the folder for an archive of each run")
+    parser.add_argument("--library", choices=EXPERIMENTS["library"], help="repeat only its experiments, and keep the other results")
     parser.add_argument("mechanisms", nargs="*", default=list(EXPERIMENTS["mechanism"]))
     args = parser.parse_args()
     args.out.mkdir(parents=True, exist_ok=True)
     for mechanism in args.mechanisms:
         print(f"experiment: {mechanism}", file=sys.stderr)
-        result = experiment(str(args.chaos.resolve()), mechanism, args.work.resolve())
-        (args.out / f"{mechanism}.json").write_text(json.dumps(result, indent=2) + "\n")
+        stem = f"{mechanism}-{args.library}" if args.library else mechanism
+        libraries = [args.library] if args.library else list(EXPERIMENTS["library"])
+        result = experiment(str(args.chaos.resolve()), mechanism, libraries, args.work.resolve() / stem)
+        path = args.out / f"{mechanism}.json"
+        if args.library:
+            result["libraries"] = json.loads(path.read_text())["libraries"] | result["libraries"]
+        path.write_text(json.dumps(result, indent=2) + "\n")
         if args.recordings:
-            for folder in args.work.resolve().glob(f"{mechanism}-*"):
-                pack(folder, args.recordings / f"{folder.name}.tar.xz")
+            for outdated in args.recordings.glob(f"{stem}-*.tar.xz"):
+                outdated.unlink()
+            for folder in (args.work.resolve() / f"{stem}-{run}" for run in ("before", "after")):
+                if folder.exists():
+                    pack(folder, args.recordings / f"{folder.name}.tar.xz")
 
 
 if __name__ == "__main__":

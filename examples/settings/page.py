@@ -62,6 +62,12 @@ def change(cell: dict[str, Any], fix: dict[str, Any]) -> str:
         parts.append(f"Remove from {cell['place']}:<br>{code(fix['removed'])}")
     if "words" in cell:
         parts.append(cell["words"])
+    if "remark" in cell:
+        parts.append(cell["remark"]["text"])
+    if "since" in cell:
+        parts.append(f"This needs version {'.'.join(map(str, cell['since']))} or later.")
+    if "older" in cell:
+        parts.append(cell["older"])
     return "<br>".join(parts)
 
 

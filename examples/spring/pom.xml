@@ -11,6 +11,10 @@
   <artifactId>billing</artifactId>
   <version>1</version>
 
+  <properties>
+    <start-class>billing.BillingApplication</start-class>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>

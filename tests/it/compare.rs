@@ -164,6 +164,41 @@ fn a_dry_run_prints_variants_order_and_time_and_starts_nothing() {
 }
 
 #[test]
+fn a_misspelt_property_of_all_variants_gets_one_warning() {
+    let folder = tempfile::tempdir().unwrap();
+    let plan = write_plan(folder.path(), TINY);
+    let vary = "cluster.config.broker.session.timout.ms=9000,4500";
+    let output = chaos(&["compare", "--dry-run", "--vary", vary])
+        .arg(plan)
+        .output()
+        .unwrap();
+    let printed = text(&output);
+    let hints = printed.matches("did you mean `broker.session.timeout.ms`");
+    assert_eq!(
+        (output.status.code(), hints.count()),
+        (Some(0), 1),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_dry_run_takes_the_output_options_of_a_ci_job_and_writes_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    write_plan(folder.path(), TINY);
+    for command in [
+        "run tiny.toml --dry-run --junit out.xml --markdown",
+        "compare tiny.toml --dry-run --vary topic.orders.partitions=1,2 --markdown",
+        "suite --dry-run --junit out.xml --markdown -- true",
+        "hunt --dry-run --junit out.xml --markdown -- true",
+    ] {
+        let arguments = Vec::from_iter(command.split(' '));
+        let output = chaos(&arguments).current_dir(&folder).output().unwrap();
+        assert!(output.status.success(), "{command}: {}", text(&output));
+        assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1, "{command}");
+    }
+}
+
+#[test]
 fn a_varied_version_and_existing_runs_override_the_version_from_the_environment() {
     let folder = tempfile::tempdir().unwrap();
     let plan = write_plan(folder.path(), TINY);

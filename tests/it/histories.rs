@@ -5,6 +5,7 @@
 //! bugs.
 
 mod incidents;
+mod instances;
 mod last_failures;
 mod own_delays;
 mod own_verdicts;

@@ -3,6 +3,7 @@
 
 mod collections;
 mod comparison;
+mod directories;
 mod format;
 mod judge;
 mod outages;

@@ -4,6 +4,7 @@ use super::*;
 use crate::findings::Verdict;
 use chaos_common::ids::ProducerIndex;
 use chaos_recording::broker_second::BrokerSecond;
+use chaos_recording::event::Totals;
 use chaos_recording::event::{ConsumerSecond, GroupSecond, Phase, StepOutcome, UNKNOWN_REASON};
 use chaos_recording::sample::{Pair, Sample};
 

@@ -19,7 +19,7 @@ const THIRD_RELEASE: &str = "0cbd7b34";
 const FIFTH_RELEASE: &str = "bd2a6543";
 const SIXTH_RELEASE: &str = "c5fd12c2";
 const SEVENTH_RELEASE: &str = "e4750a79";
-const EIGHTH_RELEASE: &str = "7d58ba32";
+pub(super) const EIGHTH_RELEASE: &str = "7d58ba32";
 
 /// The values of `env` in the stored plans that have no placeholder. A report no longer repeats
 /// them.

@@ -183,7 +183,7 @@ fn the_reason_for_leaving_the_isr_decides_the_cause() {
             .record(501, PartitionSpec(0, 2, 4, &[1, 2]).changed(), 16_000)
             .gap(STEADY, 10_000, Some(16_000))
     };
-    let cause = |stream| incidents(stream)[0].cause;
+    let cause = |stream| incidents(stream)[0].overall.cause;
     assert_eq!(cause(shrunk()), Cause::FollowerLag);
     assert_eq!(
         cause(shrunk().record(502, fenced(3), 16_000)),
@@ -320,12 +320,16 @@ fn the_plan_sets_the_outage_threshold() {
 fn advice_has_the_value_of_the_run_and_quotes_the_path() {
     let stream = planned(killed(), &PLAN.replace("\" = 3", "\" = 2"))
         .started(|run| "it's $(x).toml".clone_into(&mut run.plan_path));
-    let advice = incidents(stream).remove(0).advice.remove(0);
+    let advice = incidents(stream).remove(0).overall.advice.remove(0);
     let command = r"chaos compare 'it'\''s $(x).toml' --vary broker.session.timeout.ms=7000,3500 --along broker.heartbeat.interval.ms=2000,875 --repeat 1";
     assert_eq!(
         (advice.value.as_deref(), advice.command.as_deref()),
         (Some("7000"), Some(command))
     );
-    let unreadable = incidents(planned(killed(), "[")).remove(0).advice.remove(0);
+    let unreadable = incidents(planned(killed(), "["))
+        .remove(0)
+        .overall
+        .advice
+        .remove(0);
     assert_eq!((unreadable.value, unreadable.command), (None, None));
 }

@@ -437,7 +437,7 @@ fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
     problems
         .add(trial, &serde_json::json!({ "problems": all }).to_string())
         .unwrap();
-    let text = hunt::text(&summary, &problems, folder, false);
+    let text = hunt::document(&summary, &problems, folder).text(false);
     assert!(
         text.starts_with("Found 1 problem in 7 trials")
             && text.contains("chaos run 'my hunt/finding-1.toml' --allow-exec"),
@@ -449,7 +449,7 @@ fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
     );
     for (problems, has_problem) in [(&none, false), (&problems, true)] {
         for page in [
-            hunt::html(&summary, problems, folder),
+            hunt::document(&summary, problems, folder).html(),
             hunt::junit(&summary, problems),
         ] {
             assert!(page.contains("COORDINATOR_NOT_AVAILABLE") && page.contains("broke"));

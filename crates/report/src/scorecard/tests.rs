@@ -89,8 +89,16 @@ fn score(runs: &[Value]) -> Scorecard {
     )
 }
 
+fn first_row(table: &crate::text::table::Table) -> Vec<&str> {
+    table.rows()[0]
+        .cells
+        .iter()
+        .map(|cell| cell.text.as_str())
+        .collect()
+}
+
 fn row(scorecard: &Scorecard) -> String {
-    scorecard.outages().table.rows()[0][1..].join("|")
+    first_row(&scorecard.outages().table)[1..].join("|")
 }
 
 /// Tests, failures, errors and skipped cases.
@@ -112,7 +120,7 @@ fn outages_are_medians_and_unknown_counts_stay_unknown() {
     let scorecard = score(&[9_000, 12_000, 30_000].map(|outage_ms| with_outage(0, outage_ms)));
     assert_eq!(row(&scorecard), "PASS|12.0 s|0|0|0|0|0|0|0");
     assert_eq!(
-        scorecard.totals().table.rows()[0].join("|"),
+        first_row(&scorecard.totals().table).join("|"),
         "app|sarama 1.0||1,200||unknown|0|unknown|9|none"
     );
     assert!(
@@ -228,7 +236,7 @@ fn a_loss_that_is_known_only_in_part_stays_a_lower_bound() {
             "effect": "", "observations": [], "fixes": [], "reasons": []
         }]);
         let subjects = super::gate::subjects(&[Run::parse(1, &lossy.to_string()).unwrap()]);
-        assert_eq!(score(&[lossy]).totals().table.rows()[0][6], lost);
+        assert_eq!(first_row(&score(&[lossy]).totals().table)[6], lost);
         assert_eq!(Gate::of(&subjects, &subjects, &[]).verdict(), verdict);
     }
 }

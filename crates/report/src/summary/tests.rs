@@ -126,7 +126,7 @@ proptest! {
 
         let outage_ms = |row: &BTreeMap<String, String>| row["outage_ms"].parse::<i64>().unwrap();
         for (incident, row) in findings.incidents.iter().zip(&incidents) {
-            let end_ms = incident.breakdown.iter().fold(None, |end_ms, part| {
+            let end_ms = incident.overall.breakdown.iter().fold(None, |end_ms, part| {
                 assert!(
                     part.duration_ms > 0 && end_ms.is_none_or(|end_ms| end_ms == part.start_ms),
                     "{incident:?}"
@@ -135,7 +135,7 @@ proptest! {
             });
             prop_assert_eq!(
                 &end_ms
-                    .map_or(0, |end_ms| end_ms - incident.breakdown[0].start_ms)
+                    .map_or(0, |end_ms| end_ms - incident.overall.breakdown[0].start_ms)
                     .to_string(),
                 &row["longest_outage_ms"]
             );
@@ -166,19 +166,18 @@ proptest! {
             };
             prop_assert_eq!(
                 (pairs(1).len() as u64, pairs(0).len() as u64),
-                (incident.stalled_pairs, incident.total_pairs)
+                (incident.overall.stalled_pairs, incident.overall.total_pairs)
             );
-            let total_ms = incident
-                .overlap
+            let total_ms = incident.overall.overlap
                 .as_ref()
                 .map_or(0, |overlap| overlap.outage_ms)
-                .max(incident.longest_outage_ms);
+                .max(incident.overall.longest_outage_ms);
             prop_assert_eq!(of_step().map(outage_ms).max().unwrap_or(0), total_ms);
         }
         let longest = findings.incidents.iter().flat_map(|incident| {
             [
-                Some(incident.longest_outage_ms),
-                incident.overlap.as_ref().map(|overlap| overlap.outage_ms),
+                Some(incident.overall.longest_outage_ms),
+                incident.overall.overlap.as_ref().map(|overlap| overlap.outage_ms),
             ]
         });
         prop_assert_eq!(

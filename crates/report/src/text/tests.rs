@@ -289,7 +289,7 @@ fn the_first_line_of_a_hunt_says_that_its_time_ran_out() {
     let mut summary = chaos_hunt::Search::default().summary(false);
     summary.is_out_of_time = true;
     summary.single_faults_left = 12;
-    let text = crate::hunt::text(&summary, &Default::default(), "hunt".as_ref(), false);
+    let text = crate::hunt::document(&summary, &Default::default(), "hunt".as_ref()).text(false);
     assert!(
         text.starts_with("Ran out of time with 12 single faults left, so the verdict is UNKNOWN."),
         "{text}"
@@ -304,7 +304,8 @@ fn the_first_line_of_a_hunt_gives_the_share_that_was_tried() {
         summary.faults_left = left;
         summary.faults_not_tried = left;
         summary.time_left_ms = time_left_ms;
-        crate::hunt::text(&summary, &Default::default(), "hunt".as_ref(), false)
+        crate::hunt::document(&summary, &Default::default(), "hunt".as_ref())
+            .text(false)
             .lines()
             .next()
             .unwrap()

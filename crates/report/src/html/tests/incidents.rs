@@ -10,10 +10,11 @@ use chaos_recording::sample::scenarios::killed;
 
 /// Numbered copies, each with a longer outage than the one before.
 pub(super) fn copies(incident: &Incident, count: u32) -> Vec<Incident> {
-    let copy = |number| Incident {
-        number,
-        longest_outage_ms: 20_000 * i64::from(number),
-        ..incident.clone()
+    let copy = |number| {
+        let mut copy = incident.clone();
+        copy.number = number;
+        copy.overall.longest_outage_ms = 20_000 * i64::from(number);
+        copy
     };
     (1..=count).map(copy).collect()
 }

@@ -1,0 +1,32 @@
+//! `chaos report` and `chaos compare` take the directory of every kind of result.
+
+use super::reports::EIGHTH_RELEASE;
+use super::*;
+
+#[test]
+fn a_report_of_a_suite_or_a_hunt_is_its_own_report() {
+    for kind in ["suite", "hunt"] {
+        let folder = unpack(&format!("{EIGHTH_RELEASE}/{kind}"));
+        let general = chaos_in(folder.path(), &["report", "."]);
+        let own = chaos_in(folder.path(), &[kind, "--report", "."]);
+        assert!(!own.stdout.is_empty(), "{}", text(&own));
+        assert_eq!(text(&general), text(&own));
+    }
+}
+
+#[test]
+fn two_results_of_any_kind_are_compared() {
+    for kind in ["suite", "bench"] {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["before", "after"] {
+            let result = unpack(&format!("{EIGHTH_RELEASE}/{kind}"));
+            fs::rename(result.path(), folder.path().join(name)).unwrap();
+        }
+        let output = chaos_in(folder.path(), &["compare", "before", "after", "--json"]);
+        let comparison: Value = serde_json::from_slice(&output.stdout)
+            .unwrap_or_else(|_| panic!("{kind}: {}", text(&output)));
+        let variants = comparison["variants"].as_array().unwrap().iter();
+        let names = Vec::from_iter(variants.map(|variant| &variant["name"]));
+        assert_eq!(names, ["before", "after"], "{kind}");
+    }
+}
