@@ -313,8 +313,8 @@ pub(super) fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error
     .into()
 }
 
-/// Each finished run is judged again from its events, as by `chaos report`. Where only its
-/// `run.json` was kept, that is used.
+/// A finished run with the histories of its applications is judged again, as by `chaos report`. Any
+/// other keeps the conclusions in its `run.json`, because their evidence is not stored.
 pub(super) fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
     let mut runs = Vec::new();
     for number in (1..=RUNS_MAX).filter(|number| folder.join(Run::folder(*number)).is_dir()) {
@@ -332,7 +332,10 @@ pub(super) fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
         };
         let json = match Replay::read(&run) {
             Err(ReplayError::NoEvents { .. }) => stored,
-            replay => replay?.json()?,
+            replay => match replay? {
+                replay if replay.has_histories() => replay.json()?,
+                _ => stored,
+            },
         };
         let parsed = Run::parse(number, &json)
             .map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?;

@@ -189,7 +189,7 @@ fn a_dry_run_takes_the_output_options_of_a_ci_job_and_writes_nothing() {
         "run tiny.toml --dry-run --junit out.xml --markdown",
         "compare tiny.toml --dry-run --vary topic.orders.partitions=1,2 --markdown",
         "suite --dry-run --junit out.xml --markdown -- true",
-        "hunt --dry-run --junit out.xml --markdown -- true",
+        "hunt --dry-run --junit out.xml --json -- true",
     ] {
         let arguments = Vec::from_iter(command.split(' '));
         let output = chaos(&arguments).current_dir(&folder).output().unwrap();

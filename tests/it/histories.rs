@@ -283,7 +283,7 @@ fn a_cause_names_its_evidence_or_makes_no_claim() {
         ),
         (
             "streams-dies",
-            "1 EndTxn request of `app` failed with INVALID_TXN_STATE",
+            "its EndTxn request got INVALID_TXN_STATE",
             "did not end its transaction",
         ),
         (

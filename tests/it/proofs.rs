@@ -20,6 +20,7 @@ use crate::figures::{stored, with_histories};
 /// The events that show a mechanism, and the causes that need one of them.
 type Evidence = (fn(&Value) -> bool, &'static [&'static str]);
 
+/// `acks_before_replication` needs none of these: only `acks=1`, and records that the audit lacks.
 const EVIDENCE: [Evidence; 2] = [
     (
         is_of_cluster,
@@ -33,7 +34,6 @@ const EVIDENCE: [Evidence; 2] = [
             "leader_not_ready",
             "reassignment",
             "replica_catch_up",
-            "acks_before_replication",
             "unclean_election",
             "power_loss",
             "disk_replaced",

@@ -234,8 +234,10 @@ impl Outputs<'_> {
         let problems = run["problems"].to_string();
         let has_errors =
             problems.contains(" failed with ") || problems.contains(" indeterminate with ");
+        // A run that ends in its warm-up closes its producers while they wait for responses.
+        let is_closed_early = run["ended_ms"].as_i64().is_some_and(|ms| ms < 0);
         self.require(
-            has_errors || failed + indeterminate == 0,
+            has_errors || (failed == 0 && (indeterminate == 0 || is_closed_early)),
             "records failed without an error",
             failed + indeterminate,
         );

@@ -68,11 +68,11 @@ impl Roles {
     }
 }
 
-/// A step as part of a sentence: `the kill of broker 3`, `the network fault (2 -> 1 delay 30ms)`.
+/// A step as part of a sentence: `the kill of broker 3`, `the link fault (2 -> 1 delay 30ms)`.
 pub(super) fn step_phrase(action: &str, subject: &str) -> String {
     let noun = match action {
         "protocol" => return format!("the injected fault ({subject})"),
-        "link" => return format!("the network fault ({subject})"),
+        "link" => return format!("the link fault ({subject})"),
         "acl" => return format!("the ACL change ({subject})"),
         "quota" => return format!("the client quota ({subject})"),
         "kill" | "stop" | "start" | "pause" | "restart" | "upgrade" => &format!("{action} of"),

@@ -191,6 +191,12 @@ impl Replay {
 
     /// The run's directory.
     #[must_use]
+    /// Whether the history of every application is stored.
+    pub fn has_histories(&self) -> bool {
+        let mut apps = self.findings.apps.iter().filter(|app| app.is_process());
+        apps.all(|app| history::path_of(&self.folder, &app.name).exists())
+    }
+
     pub fn folder(&self) -> &Path {
         &self.folder
     }

@@ -31,11 +31,15 @@ fn the_summary_has_the_errors_of_the_logs_and_no_advice_that_cannot_help() {
         // The same quota, in a history without throttle times.
         (
             "late-fetch",
-            "waited for the response to its Fetch request",
+            "waited up to 10.6 s for Fetch responses from broker 1",
             " Fix ",
         ),
         // No response fits into its timeout.
-        ("narrow-link", "waited for the response to its", " Fix "),
+        (
+            "narrow-link",
+            "s for Fetch responses from broker 1",
+            " Fix ",
+        ),
         // It gives up on records during a roll, and says so only in its log.
         ("dropped-sends", "not published after", "played no part"),
         (

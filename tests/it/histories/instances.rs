@@ -86,7 +86,7 @@ fn only_the_program_that_stops_gets_the_fix_for_its_error_handling() {
         // No retry gets over an unsupported version.
         ("faust-unsupported-version", &[]),
     ] {
-        let run = judged(name);
+        let run = report(unpack(name).path());
         assert_eq!(clients_with_fix(&run, "error_handling"), broken, "{name}");
     }
 }
@@ -109,7 +109,7 @@ fn records_that_acks_1_lost_get_that_fix_beside_any_other() {
     // It commits only what was acknowledged, while writes to other partitions wait.
     let run = judged("acks-1-isolation");
     assert_eq!(problem(&run, 0), ("lost", vec!["acks"]));
-    assert_eq!(run["problems"][0]["records"], 147);
+    assert_eq!(run["problems"][0]["records"]["at_least"], 147);
     assert_eq!(clients_with_fix(&run, "commit_order"), [""; 0]);
 }
 
@@ -117,7 +117,7 @@ fn records_that_acks_1_lost_get_that_fix_beside_any_other() {
 fn sends_that_failed_inside_the_client_are_counted() {
     let run = judged("sarama-circuit-breaker");
     assert_eq!(problem(&run, 0), ("failed", vec!["retries"]));
-    assert_eq!(run["problems"][0]["records"], 101);
+    assert_eq!(run["problems"][0]["records"]["at_least"], 101);
 }
 
 #[test]

@@ -41,25 +41,30 @@ fn a_client_that_gives_up_has_its_last_failure() {
         ("gave-up-after-login", &["HANG [sasl_failed]"]),
         ("leaderless-start", &["HANG", "PASS"]),
     ]);
-    for (name, failure) in [
+    for (name, expected) in [
         (
             "gave-up-after-login",
-            "its last failure was a login to broker 1",
+            [
+                "its login to broker 1 failed",
+                "it then sent no request as a consumer",
+            ],
         ),
         (
             "leaderless-start",
-            "its last failure was LEADER_NOT_AVAILABLE in the Metadata response",
+            [
+                "its Metadata request got LEADER_NOT_AVAILABLE",
+                "it then made no attempt to write",
+            ],
         ),
     ] {
         let summary = summary(name, &[]);
-        let expected = [failure, "no request or connection attempt followed for"];
         assert!(
             expected.iter().all(|text| summary.contains(text)) && !summary.contains("declare"),
             "{summary}"
         );
     }
     // Its heartbeats continue.
-    assert!(!summary("dead-consumer", &[]).contains("no request or connection attempt"));
+    assert!(!summary("dead-consumer", &[]).contains("it then sent no request"));
 }
 
 #[test]
@@ -136,20 +141,15 @@ fn a_producer_for_each_request_causes_a_warning() {
 /// `stops` sends nothing after its first timeout, and its twin goes on. By the metadata log, broker 3
 /// was elected at 12.82 s.
 #[test]
-fn a_program_that_stops_for_good_is_shown_with_the_election_during_its_hang() {
+fn a_program_that_stops_for_good_is_shown_with_the_time_when_it_could_have_gone_on() {
     let summary = summary("stops-after-timeout", &[]);
-    let (hang, _twin) = summary.split_once("`twin`").unwrap();
+    let (hang, twin) = summary.split_once("`twin`").unwrap();
     for part in [
         "HANG: `stops`",
         "Message timed out",
-        "12.8 s broker 3 became the leader of orders/0",
+        "It stopped after a temporary error; the cluster served such requests again at 13 s",
     ] {
         assert!(hang.contains(part), "{part}: {summary}");
     }
-    assert!(!hang.contains("Cause"), "{summary}");
-    assert_eq!(
-        summary.matches("12.8 s broker 3 became").count(),
-        1,
-        "{summary}"
-    );
+    assert!(!twin.contains("temporary error"), "{summary}");
 }

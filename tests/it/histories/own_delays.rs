@@ -145,7 +145,7 @@ fn the_summary_shows_what_the_client_did_and_no_advice_that_cannot_help() {
         ),
         (
             "socket-limit",
-            "connections of `exporter` to the leader, broker 1, failed or ended",
+            "39 connections of `exporter` to broker 1 ended unexpectedly",
             "got NETWORK_EXCEPTION",
         ),
         ("socket-limit", "Invalid receive", " Fix "),

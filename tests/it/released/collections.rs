@@ -15,7 +15,7 @@ use crate::program::text;
 #[test]
 fn a_suite_gives_the_same_scorecard() {
     const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
-    // The first application has a client bug, and the second is healthy.
+    // The first application has a client bug, and the second is healthy. Only that has a history.
     for (archive, code) in [("0c850cb/suite", 1), ("e4750a79/suite", 0)] {
         let stored = unpack(archive);
         let folder = unpack(archive);
@@ -25,9 +25,16 @@ fn a_suite_gives_the_same_scorecard() {
         let output = chaos_in(folder.path(), &["suite", "--report", "."]);
         assert_eq!(output.status.code(), Some(code), "{}", text(&output));
         let json = |folder: &Path| read_json(&folder.join("scorecard.json"));
-        assert_superset(archive, &json(stored.path()), &json(folder.path()), &[]);
-        // The suites of the releases had no time.
+        let mut expected = json(stored.path());
+        // Its history shows that it wrote nothing.
+        expected["apps"][0]["duplicated"] = 0.into();
+        assert_superset(archive, &expected, &json(folder.path()), &[]);
+        // The suites of the releases had no time, and did not say how to check for losses.
         let xml = fs::read_to_string(folder.path().join("scorecard.xml")).unwrap();
+        let xml = xml.replace(
+            "losses were not checked: add --flow orders --sink COMMAND",
+            "loss could not be checked",
+        );
         assert_stored(
             archive,
             &stored.path().join("scorecard.xml"),
@@ -36,6 +43,10 @@ fn a_suite_gives_the_same_scorecard() {
         let markdown = |folder: &Path| fs::read_to_string(folder.join("scorecard.md")).unwrap();
         let found = markdown(folder.path());
         for line in markdown(stored.path())
+            .replace(
+                "| 1,571 | unknown | unknown | unknown |",
+                "| 1,571 | unknown | not checked | 0 |",
+            )
             .lines()
             .filter(|line| line.starts_with(['|', '-']))
         {
@@ -145,7 +156,9 @@ fn a_comparison_of_the_seventh_release_gives_the_same_results() {
 fn a_suite_of_the_eighth_release_gives_the_same_scorecard() {
     let suite = unpack("7d58ba32/suite");
     let scorecard = suite.path().join("scorecard.json");
-    let expected = read_json(&scorecard);
+    let mut expected = read_json(&scorecard);
+    // Its history shows that it wrote nothing.
+    expected["apps"][0]["duplicated"] = 0.into();
     fs::remove_file(&scorecard).unwrap();
     let output = chaos_in(suite.path(), &["suite", "--report", "."]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));

@@ -48,6 +48,8 @@ fn imports(files: &[(PathBuf, String)]) -> Imports {
         let module = module_of(file);
         let code = code_of(text);
         let code = code.split("mod tests {").next().unwrap();
+        // A visibility imports nothing.
+        let code = &code.replace("pub(in crate", "");
         let children = modules.iter().filter_map(|other| {
             let (name, parent) = other.split_last()?;
             (parent == module).then_some(name.as_str())

@@ -32,8 +32,19 @@ pub(super) fn add(problems: &mut Vec<Problem>, app: &App, findings: &Findings) {
         Some(observation(name, lines, has_count || lines.is_error))
     };
     let error = first_during(&errors).filter(|_| needs_error(worst, app, findings));
-    // A client warns of what it retries, which adds nothing to a cause.
-    let warning = first_during(&warnings).filter(|_| worst.cause.is_none());
+    // A client warns of what it retries, which adds nothing to a cause and its step. Without a step,
+    // a warning can show what set the problem off.
+    let mut steps = findings
+        .incidents
+        .iter()
+        .filter(|incident| incident.is_step());
+    let has_step = steps.any(|incident| {
+        worst
+            .incidents
+            .iter()
+            .any(|share| share.incident == incident.number)
+    });
+    let warning = first_during(&warnings).filter(|_| worst.cause.is_none() || !has_step);
     match (error, warning) {
         _ if worst.has_subject(&Subject::Log) => {}
         (Some(error), _) => worst.insert(0, vec![error]),

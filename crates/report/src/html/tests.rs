@@ -439,7 +439,7 @@ fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
         .unwrap();
     let text = hunt::document(&summary, &problems, folder).text(false);
     assert!(
-        text.starts_with("Found 1 problem in 7 trials")
+        text.starts_with("FAIL: found 1 problem in 7 trials")
             && text.contains("chaos run 'my hunt/finding-1.toml' --allow-exec"),
         "{text}"
     );

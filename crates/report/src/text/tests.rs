@@ -291,7 +291,7 @@ fn the_first_line_of_a_hunt_says_that_its_time_ran_out() {
     summary.single_faults_left = 12;
     let text = crate::hunt::document(&summary, &Default::default(), "hunt".as_ref()).text(false);
     assert!(
-        text.starts_with("Ran out of time with 12 single faults left, so the verdict is UNKNOWN."),
+        text.starts_with("UNKNOWN: ran out of time with 12 single faults left;"),
         "{text}"
     );
 }

@@ -34,6 +34,9 @@ pub(super) struct Library {
     #[serde(default, deserialize_with = "pattern")]
     client_id: Option<Regex>,
     assignor: Option<String>,
+    /// Its producers send no client ID by default, so only its other clients identify them.
+    #[serde(default)]
+    writes_without_client_id: bool,
     /// Its groups learn nothing from the Metadata requests of its other connections.
     #[serde(default)]
     pub(super) only_watch_finds_partitions: bool,
@@ -118,8 +121,16 @@ impl Library {
                     && assignor.is_some()
                     && library.assignor.as_ref() == assignor
             };
+            let is_unnamed_writer = |library: &Self| {
+                library.writes_without_client_id
+                    && client.software.is_none()
+                    && client.client_id.is_empty()
+                    && app.clients.iter().any(|other| library.is_of(other))
+            };
             let mut all = LIBRARIES.iter();
-            libraries.push(all.find(|library| library.is_of(client) || has_assignor(library))?);
+            libraries.push(all.find(|library| {
+                library.is_of(client) || has_assignor(library) || is_unnamed_writer(library)
+            })?);
         }
         // A run without a history does not say which client does what.
         if app.client_work.is_empty() {
