@@ -60,7 +60,9 @@ def build(library: Library, lines: Lines, run: Path, app: str) -> list[str]:
             subprocess.run(go, cwd=library.source.parent, check=True)
             return [f"{relative}/service"]
         case ".java":
-            jars = "examples/out/spring/dependency/*" if library.name == "spring" else "examples/out/java/classes:examples/out/java/dependency/*"
+            jars = "examples/out/java/classes:examples/out/java/dependency/*"
+            if library.name == "spring":
+                jars = "examples/out/spring/dependency/*"
             class_path = f"{relative}:{jars}"
             subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-cp", class_path, str(copy)], cwd=run, check=True)
             return ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", class_path, copy.stem]
