@@ -369,6 +369,8 @@ async fn a_hunted_program_that_sends_every_api_changes_nothing_of_the_users() {
     let summary = project
         .sweep_under("hunt --security PLAINTEXT --create-topic input", &known)
         .await;
+    let (_, warnings) = summary.split_once("\nWarnings\n").expect(&summary);
+    let warnings = Vec::from_iter(warnings.split_whitespace()).join(" ");
     for denied in [
         "DeleteTopics on the internal topic __consumer_offsets",
         "Fetch on a topic ID outside",
@@ -376,8 +378,8 @@ async fn a_hunted_program_that_sends_every_api_changes_nothing_of_the_users() {
         "version 0 of unknown(99)",
     ] {
         assert!(
-            summary.contains(&format!(
-                "Warning: the namespace denied a request of `app`: {denied}"
+            warnings.contains(&format!(
+                "the namespace denied a request of `app`: {denied}"
             )),
             "{summary}"
         );
