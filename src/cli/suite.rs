@@ -21,7 +21,8 @@ use chaos_model::secret::mask_plan;
 use chaos_plan::PlanError;
 use chaos_plan::command::ENV_MARK;
 use chaos_plan::suite::{AppsFile, Options, build, why_without_isolation};
-use chaos_report::replay::{Replay, ReplayError};
+use chaos_recording::files::EVENTS;
+use chaos_report::replay::Replay;
 use chaos_report::scorecard::gate::{GATED_METRICS, subjects};
 use chaos_report::scorecard::{PLAN, Run, Scorecard};
 
@@ -330,13 +331,13 @@ pub(super) fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
                 return Err(error).with_context(|| format!("cannot read {}", path.display()));
             }
         };
-        let json = match Replay::read(&run) {
-            Err(ReplayError::NoEvents { .. }) => stored,
-            replay => match replay? {
-                replay if replay.has_histories() => replay.json()?,
-                _ => stored,
-            },
-        };
+        let mut json = stored;
+        if run.join(EVENTS).exists() {
+            let replay = Replay::read(&run)?;
+            if replay.has_histories() {
+                json = replay.json()?;
+            }
+        }
         let parsed = Run::parse(number, &json)
             .map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?;
         runs.push(parsed);

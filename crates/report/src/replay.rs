@@ -189,14 +189,14 @@ impl Replay {
         Some(stored.verdict)
     }
 
-    /// The run's directory.
-    #[must_use]
     /// Whether the history of every application is stored.
     pub fn has_histories(&self) -> bool {
         let mut apps = self.findings.apps.iter().filter(|app| app.is_process());
         apps.all(|app| history::path_of(&self.folder, &app.name).exists())
     }
 
+    /// The run's directory.
+    #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
     }

@@ -2,11 +2,8 @@
 
 /// Every path after `crate::` that the code names, with groups expanded.
 pub(super) fn paths_of(code: &str) -> Vec<String> {
-    let mut paths = Vec::new();
-    for rest in code.split("crate::").skip(1) {
-        expand(rest, "", &mut paths);
-    }
-    paths
+    let paths = paths_from(code, "crate").into_iter();
+    paths.map(|path| path.replacen("crate::", "", 1)).collect()
 }
 
 /// Every path that begins with this word, with groups expanded.
