@@ -222,7 +222,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 	rm -rf $(TARGET)/scorecard
 # Exit code 1 is a result: a client has failed.
 	$(CHAOS) suite --apps examples/apps.toml --faults cluster,addresses --strict --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
-	{ cat examples/scorecard-introduction.md; sed 1d $(TARGET)/scorecard/scorecard.md; } >results/clients/README.md
+	{ cat examples/scorecard-introduction.md; echo; cat $(TARGET)/scorecard/scorecard.md; } >results/clients/README.md
 	cp $(TARGET)/scorecard/scorecard.json results/clients/
 
 .PHONY: conformance

@@ -47,6 +47,14 @@ impl Roles {
         joined(nodes.iter().map(|node| self.name(*node)), ", ")
     }
 
+    /// [`step_phrase`], with the node that the step's target resolved to if there is only one.
+    pub(crate) fn step_phrase(&self, action: &str, target: &str, nodes: &[i32]) -> String {
+        match nodes {
+            [node] if action != "link" => step_phrase(action, &self.name(*node)),
+            _ => step_phrase(action, target),
+        }
+    }
+
     /// A step with the nodes that its target resolved to: `kill broker 2`, `kill controller (broker
     /// 3)`, `link broker 2 -> controller 4 black-hole`.
     pub fn step_label(&self, action: &str, target: &str, nodes: &[i32]) -> String {

@@ -21,9 +21,10 @@ const SATURATED_PERCENT: u64 = 90;
 
 /// All sentences, the most important first.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
-    let mut sentences = Vec::from_iter(
-        (!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))),
-    );
+    let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| {
+        let (acknowledged, outcomes) = records(findings);
+        format!("Records: {} {outcomes}.", grouped(acknowledged))
+    }));
     sentences.extend(findings.errors().map(|errors| format!("Errors: {errors}.")));
     sentences.extend(
         findings
@@ -148,8 +149,9 @@ pub fn overlaps(rows: &[IncidentRow<'_>]) -> Vec<String> {
     overlaps.into_iter().filter_map(sentence).collect()
 }
 
-/// `88,242 acknowledged, 0 failed, 0 lost, 0 duplicated, 0 reordered`.
-pub fn records(findings: &Findings) -> String {
+/// The acknowledged records, and the words after that number: `acknowledged, 0 failed, 0 lost, 0
+/// duplicated, 0 reordered`.
+pub fn records(findings: &Findings) -> (u64, String) {
     // Applications are reported separately, because their failures are not visible on the wire.
     let mut totals = findings.totals;
     let audit = findings.audit.as_ref();
@@ -167,11 +169,7 @@ pub fn records(findings: &Findings) -> String {
             totals.add(&group.totals);
         }
     }
-    let mut text = format!(
-        "{} acknowledged, {} failed",
-        grouped(totals.ok),
-        grouped(totals.failed)
-    );
+    let mut text = format!("acknowledged, {} failed", grouped(totals.failed));
     text += &match audit {
         None => "; loss, duplicates and reordering unknown (no audit)".to_owned(),
         Some(_) => {
@@ -215,7 +213,7 @@ pub fn records(findings: &Findings) -> String {
     if open > 0 {
         text.push_str(&format!("; {} due without an outcome", grouped(open)));
     }
-    text
+    (totals.ok, text)
 }
 
 /// Producer metrics do not reveal a topic deletion.

@@ -238,9 +238,11 @@ fn record_cases<'a>(evidence: &Evidence<'a>) -> Vec<Case<'a>> {
 }
 
 /// By its time, because the stored number also counts the parts of earlier steps.
-fn step_name(step: &StepRecord) -> String {
-    let at = moment_ms(millis(step.requested_us));
-    format!("the step `{} {}` at {at}", step.action, step.target)
+fn step_name(run: &Evidence<'_>, step: &StepRecord) -> String {
+    let roles = &run.findings.roles;
+    let nodes = Vec::from_iter(step.nodes.iter().map(|node| node.0));
+    let phrase = roles.step_phrase(&step.action, &step.target, &nodes);
+    format!("{phrase} at {}", moment_ms(millis(step.requested_us)))
 }
 
 impl CheckSubject<'_> {

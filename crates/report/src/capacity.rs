@@ -6,10 +6,11 @@ use std::path::Path;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::html::frame::static_page;
+use super::document::{Block, Document, Emphasis, Head, LabelledRow, Name, Section, Statement};
+use super::html::frame::Frame;
 use super::html::inline_code::with_code;
 use super::html::table::table;
-use super::text::format::wrapped;
+use super::problem::WIDTH;
 use super::text::style::Style;
 use super::text::table::{Table, Titled};
 use chaos_analysis::capacity::{Outcome, Search, SearchRun};
@@ -69,21 +70,32 @@ fn runs(search: &Search) -> Titled {
     Titled::new("Runs by load", table)
 }
 
-pub fn text(search: &Search, folder: &Path, style: Style) -> String {
-    let [conclusion_text, detail] = search.conclusion();
-    let mut lines = vec![style.heading(&format!("{}  capacity: {conclusion_text}", search.plan))];
-    lines.extend(
-        wrapped(&detail, 100)
-            .into_iter()
-            .chain([String::new()])
-            .chain(runs(search).table.lines(style)),
-    );
-    lines.push(String::new());
-    if search.is_unoptimised {
-        lines.push(format!("Build       {UNOPTIMISED}"));
+fn head(search: &Search, answer: String) -> Head {
+    Head {
+        statement: Some(Statement::Answer(answer)),
+        ..Head::new(Name::Plan(search.plan.clone()))
     }
-    lines.push(format!("Report      {}", folder.join(PAGE).display()));
-    lines.join("\n") + "\n"
+}
+
+pub fn text(search: &Search, folder: &Path, style: Style) -> String {
+    let [conclusion, detail] = search.conclusion();
+    let build = search
+        .is_unoptimised
+        .then(|| LabelledRow::new("Build", UNOPTIMISED.to_owned()));
+    let blocks = vec![
+        Block::paragraph(Emphasis::Plain, detail),
+        Block::UntitledTable(runs(search), None),
+        Block::Group(vec![
+            Block::Rows(Vec::from_iter(build)),
+            Block::Path("Report", folder.join(PAGE)),
+        ]),
+    ];
+    let document = Document {
+        head: head(search, format!("capacity: {conclusion}")),
+        sections: vec![Section::new("overview", "Overview", blocks)],
+        width: WIDTH,
+    };
+    document.text(style.colour)
 }
 
 pub fn json(search: &Search) -> String {
@@ -168,19 +180,22 @@ fn page(search: &Search) -> String {
             @if let Some(reason) = &point.reason { ": " (with_code(reason)) }
         } } }
     };
-    let header = html! {
-        h1 { (search.plan) ": " (conclusion_text) }
-        p class="facts" { (with_code(&detail)) }
-        @if search.is_unoptimised { p class="facts" { (with_code(UNOPTIMISED)) } }
+    let mut about = vec![detail];
+    about.extend(search.is_unoptimised.then(|| UNOPTIMISED.to_owned()));
+    let document = Document {
+        head: Head {
+            about,
+            ..head(search, conclusion_text)
+        },
+        sections: vec![
+            Section::figure("curves", "Curves", curves),
+            Section::figure("runs", "Runs", links),
+        ],
+        width: WIDTH,
     };
-    let sections = vec![("curves", "Curves", curves), ("runs", "Runs", links)];
     let remark = html! { "Each point is one run, so the limit varies between searches." };
-    static_page(
-        format!("{}: capacity", search.plan),
-        header,
-        sections,
-        Some(remark),
-    )
+    let title = format!("{}: capacity", search.plan);
+    document.page(&Frame::without_scripts(title, &remark))
 }
 
 /// A value over the load, which is on a logarithmic axis. A value that is always 0 takes only a
@@ -301,7 +316,7 @@ mod tests {
             json!([500, 550, true])
         );
         assert!(
-            page.contains("<h1>&lt;p&gt;: 500 records/s</h1>")
+            page.contains("<h1>&lt;p&gt;</h1><p class=\"worst\">500 records/s</p>")
                 && page.contains("p99 latency in the baseline, ms: not measured")
         );
         assert_eq!(

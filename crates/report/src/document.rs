@@ -1,90 +1,134 @@
-//! A result as typed blocks, and one writer for each format.
+//! A result as typed blocks, and one writer for each format. Each kind of result only chooses and
+//! orders its blocks.
 
 mod html;
 mod markdown;
+mod rows;
+#[cfg(test)]
+mod tests;
 mod text;
+
+use std::path::PathBuf;
 
 use maud::Markup;
 
+pub(crate) use self::rows::{LabelledRow, Phrase};
+use crate::problem::Detail;
 use crate::text::table::Titled;
 use chaos_analysis::findings::Verdict;
+use chaos_analysis::load_test::model::Limit;
 use chaos_analysis::problems::Problem;
 
 #[derive(Debug)]
 pub struct Document {
-    /// The kind of result, such as `Scorecard`.
-    pub(crate) name: &'static str,
-    pub(crate) verdict: Verdict,
+    pub(crate) head: Head,
+    /// An empty one is left out.
+    pub(crate) sections: Vec<Section>,
+    /// Where a terminal wraps the first line, and the prose that has no heading.
+    pub(crate) width: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Head {
+    pub(crate) name: Name,
+    pub(crate) verdict: Option<Verdict>,
     /// What follows the verdict.
     pub(crate) statement: Option<Statement>,
     /// What the verdict does not cover.
     pub(crate) qualifier: Option<String>,
-    /// The versions and sizes of the runs.
-    pub(crate) about: String,
-    /// A page shows the first, and folds the others. An empty one is left out.
-    pub(crate) sections: Vec<Section>,
+    /// Such as the versions and sizes of the runs.
+    pub(crate) about: Vec<String>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
+pub(crate) enum Name {
+    Plan(String),
+    /// Such as `Scorecard`. A terminal leaves it out, since the command has said it.
+    Kind(&'static str),
+}
+
+#[derive(Clone, Debug)]
 pub(crate) enum Statement {
-    /// The effect of the worst problem, whose block then needs no heading.
+    /// The worst thing that happened.
     Worst(String),
     Answer(String),
+    /// What a run without problems has passed, such as `3 of 3 expectations`.
+    Passed(String),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Section {
     pub(crate) id: &'static str,
     pub(crate) title: &'static str,
     pub(crate) blocks: Vec<Block>,
 }
 
-#[derive(Debug)]
+/// An empty one is left out.
+#[derive(Clone, Debug)]
 pub(crate) enum Block {
-    Heading(String),
-    /// With the chart that a page has beside it.
-    Problem(Box<Problem>, Markup),
-    Paragraph(String),
-    /// Text and Markdown have the title of its section above it.
-    List(ListKind, Vec<String>),
-    Table(Titled),
+    /// Blocks under a heading.
+    Headed(String, Vec<Self>),
+    /// Blocks that a terminal shows without empty lines between them.
+    Group(Vec<Self>),
+    Problem(Box<ProblemBlock>),
+    /// What limited a load test, and the advice on it.
+    Limit(Box<Limit>),
+    Paragraphs(Emphasis, Vec<String>),
+    /// If it begins a section, every format has the section's title above it.
+    List(Emphasis, Vec<String>),
+    Rows(Vec<LabelledRow>),
+    /// With its ID on a page.
+    Table(Titled, Option<&'static str>),
+    /// A table that needs no title where it stands. Only a page shows one.
+    UntitledTable(Titled, Option<&'static str>),
     /// A line for a shell.
     Command(String),
+    /// A labelled file or directory, which only a terminal has.
+    Path(&'static str, PathBuf),
     /// A chart or links, which only a page has.
     Figure(Markup),
 }
 
+#[derive(Clone, Debug)]
+pub(crate) struct ProblemBlock {
+    pub(crate) problem: Problem,
+    /// Whether the first line has its effect, which is then not repeated.
+    pub(crate) is_stated: bool,
+    /// How much of it a terminal shows.
+    pub(crate) detail: Detail,
+    /// What a page has beside it.
+    pub(crate) chart: Markup,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ListKind {
+pub(crate) enum Emphasis {
     Plain,
-    Warnings,
-    Legend,
+    Faint,
+    Warning,
+    Alarming,
 }
 
-impl Section {
-    pub(crate) fn new(id: &'static str, title: &'static str, blocks: Vec<Block>) -> Self {
-        Self { id, title, blocks }
+impl Head {
+    pub(crate) fn new(name: Name) -> Self {
+        Self {
+            name,
+            verdict: None,
+            statement: None,
+            qualifier: None,
+            about: Vec::new(),
+        }
     }
 
-    pub(crate) fn list(
-        id: &'static str,
-        title: &'static str,
-        kind: ListKind,
-        items: Vec<String>,
-    ) -> Self {
-        Self::new(id, title, vec![Block::List(kind, items)])
-    }
-}
-
-impl Document {
-    /// The first line after the verdict, such as ``: `app` lost 118 of 1,842 records``.
-    pub(crate) fn after_verdict(&self) -> String {
-        let mut text = match &self.statement {
-            Some(Statement::Worst(effect)) => {
-                format!("{} {effect}", crate::problem::connective(self.verdict))
+    /// The first line without the name, such as ``FAIL: `app` lost 118 of 1,842 records``.
+    pub(crate) fn sentence(&self) -> String {
+        let mut text = match (self.verdict.map(Verdict::word), &self.statement) {
+            (verdict, None) => verdict.unwrap_or_default().to_owned(),
+            (None, Some(statement)) => statement.text().to_owned(),
+            (Some(verdict), Some(Statement::Passed(what))) => format!("{verdict} ({what})"),
+            (Some(verdict), Some(statement)) if self.is_pass_with_problem() => {
+                format!("{verdict}, but {}", statement.text())
             }
-            Some(Statement::Answer(answer)) => format!(": {answer}"),
-            None => String::new(),
+            (Some(verdict), Some(statement)) => format!("{verdict}: {}", statement.text()),
         };
         if let Some(qualifier) = &self.qualifier {
             text += &format!("; {qualifier}");
@@ -92,67 +136,76 @@ impl Document {
         text
     }
 
-    /// Whether the first line already has the effect of this problem.
-    fn states(&self, problem: &Problem) -> bool {
-        matches!(&self.statement, Some(Statement::Worst(effect)) if *effect == problem.effect)
-    }
-
-    /// Each block with its section.
-    fn blocks(&self) -> impl Iterator<Item = (&Section, &Block)> {
-        let sections = self.sections.iter();
-        sections.flat_map(|section| section.blocks.iter().map(move |block| (section, block)))
+    fn is_pass_with_problem(&self) -> bool {
+        self.verdict == Some(Verdict::Pass) && matches!(self.statement, Some(Statement::Worst(_)))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use maud::html;
-
-    use super::*;
-    use crate::text::table::Table;
-    use chaos_analysis::problems::Kind;
-
-    #[test]
-    fn every_format_has_every_block_and_keeps_text_as_text() {
-        let mut table = Table::new(&["<name"]);
-        table.row(["cell".to_owned()]);
-        let problem = Problem::new(Kind::Lost, Vec::new(), "effect".to_owned());
-        let blocks = vec![
-            Block::Heading("heading".to_owned()),
-            Block::Problem(Box::new(problem), html! {}),
-            Block::Paragraph("<b>paragraph".to_owned()),
-            Block::List(ListKind::Warnings, vec!["item".to_owned()]),
-            Block::Table(Titled::new("caption", table)),
-            Block::Command("command".to_owned()),
-            Block::Figure(html! { "drawing" }),
-        ];
-        let document = Document {
-            name: "Result",
-            verdict: Verdict::Fail,
-            statement: Some(Statement::Answer("the answer".to_owned())),
-            qualifier: None,
-            about: "versions".to_owned(),
-            sections: vec![Section::new("overview", "Overview", blocks)],
-        };
-        let [text, markdown, page] = [document.text(false), document.markdown(), document.html()];
-        let body = page.split_once("<body>").unwrap().1;
-        for written in [&text, &markdown, body] {
-            for word in [
-                "FAIL",
-                "the answer",
-                "versions",
-                "heading",
-                "Effect",
-                "paragraph",
-                "item",
-                "caption",
-                "cell",
-                "command",
-            ] {
-                assert!(written.contains(word), "{word} is not in {written}");
-            }
-            assert_eq!(written.contains("drawing"), written == body);
+impl Name {
+    fn text(&self) -> &str {
+        match self {
+            Self::Plan(name) => name,
+            Self::Kind(kind) => kind,
         }
-        assert!(markdown.contains(r"\<b\>paragraph") && body.contains("&lt;b&gt;paragraph"));
+    }
+}
+
+impl Statement {
+    fn text(&self) -> &str {
+        match self {
+            Self::Worst(text) | Self::Answer(text) | Self::Passed(text) => text,
+        }
+    }
+}
+
+impl Section {
+    pub(crate) fn new(id: &'static str, title: &'static str, blocks: Vec<Block>) -> Self {
+        Self { id, title, blocks }
+    }
+
+    pub(crate) fn list(id: &'static str, title: &'static str, items: Vec<String>) -> Self {
+        Self::new(id, title, vec![Block::List(Emphasis::Plain, items)])
+    }
+
+    pub(crate) fn figure(id: &'static str, title: &'static str, figure: Markup) -> Self {
+        Self::new(id, title, vec![Block::Figure(figure)])
+    }
+
+    pub(crate) fn warnings(warnings: Vec<String>) -> Self {
+        let list = Block::List(Emphasis::Warning, warnings);
+        Self::new("warnings", "Warnings", vec![list])
+    }
+}
+
+impl Block {
+    pub(crate) fn paragraph(emphasis: Emphasis, text: impl Into<String>) -> Self {
+        Self::Paragraphs(emphasis, vec![text.into()])
+    }
+
+    pub(crate) fn headed_list(heading: &str, items: Vec<String>) -> Self {
+        Self::Headed(heading.to_owned(), vec![Self::List(Emphasis::Plain, items)])
+    }
+}
+
+impl ProblemBlock {
+    pub(crate) fn new(problem: Problem) -> Self {
+        Self {
+            problem,
+            is_stated: false,
+            detail: Detail::BRIEF,
+            chart: Markup::default(),
+        }
+    }
+}
+
+impl From<ProblemBlock> for Block {
+    fn from(block: ProblemBlock) -> Self {
+        Self::Problem(Box::new(block))
+    }
+}
+
+impl From<Limit> for Block {
+    fn from(limit: Limit) -> Self {
+        Self::Limit(Box::new(limit))
     }
 }

@@ -2,7 +2,9 @@
 
 pub(super) mod traffic;
 
-use crate::text::{apps, flows, workers};
+use crate::document::{Head, LabelledRow, Name, Phrase, Statement};
+use crate::problem::{unchecked_losses, worst};
+use crate::text::{apps, by_setting, flows, workers};
 use chaos_analysis::Findings;
 use chaos_analysis::apps::model::{App, RuleResult};
 use chaos_analysis::count::Count;
@@ -12,66 +14,59 @@ use chaos_analysis::groups::model::ConsumerGroup;
 use chaos_analysis::load_test::model::LoadTest;
 use chaos_analysis::summary;
 use chaos_analysis::workers::State;
-use chaos_common::digits::{bytes, counted, grouped, span_ms, span_us};
+use chaos_common::digits::{bytes, counted, grouped, joined, span_ms, span_us};
 use chaos_recording::apps::APP_ENGINE;
 use chaos_recording::effects::CommandKind;
 use chaos_recording::groups::TransactionCounts;
 use chaos_recording::steps::Watched;
-
-/// The label of what the file of `--command-config` changed.
-pub(super) const SETTINGS: &str = "Settings";
 
 /// The limit on the rules that an application lists.
 const RULES_MAX: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Headline {
-    /// What a run without problems has passed, such as `3 of 3 expectations`.
-    pub(crate) qualifier: String,
-    pub(crate) flows: Vec<HeadlineRow>,
+    /// What follows the verdict.
+    statement: Statement,
+    /// Whether that is the effect of the first problem.
+    pub(crate) states_first_problem: bool,
+    pub(crate) flows: Vec<LabelledRow>,
     /// The rows of each application.
-    pub(crate) apps: Vec<Vec<HeadlineRow>>,
+    pub(crate) apps: Vec<Vec<LabelledRow>>,
     /// The checks and helpers that succeeded.
-    pub(crate) commands: Vec<HeadlineRow>,
+    pub(crate) commands: Vec<LabelledRow>,
     /// The rows of producers that only feed an application.
-    pub(crate) feeder: Vec<HeadlineRow>,
-    pub(crate) rows: Vec<HeadlineRow>,
-}
-
-#[derive(Debug)]
-pub(crate) struct HeadlineRow {
-    pub(crate) label: &'static str,
-    pub(crate) text: String,
-    pub(crate) is_alarming: bool,
+    pub(crate) feeder: Vec<LabelledRow>,
+    pub(crate) rows: Vec<LabelledRow>,
+    /// What the file of `--command-config` changed.
+    pub(crate) file_settings: Option<LabelledRow>,
 }
 
 impl Headline {
+    pub(crate) fn head(&self, plan: &str, findings: &Findings) -> Head {
+        Head {
+            verdict: Some(findings.verdict),
+            statement: Some(self.statement.clone()),
+            qualifier: unchecked_losses(findings),
+            ..Head::new(Name::Plan(plan.to_owned()))
+        }
+    }
+
+    /// The rows that are about the whole run.
+    pub(crate) fn figures(&self) -> Vec<LabelledRow> {
+        self.rows
+            .iter()
+            .chain(&self.file_settings)
+            .cloned()
+            .collect()
+    }
+
     pub(crate) fn of(findings: &Findings) -> Self {
-        let met = findings
-            .expectations
-            .iter()
-            .filter(|expectation| expectation.met == Some(true))
-            .count();
-        let mut parts = match findings.expectations.len() {
-            0 => Vec::new(),
-            all => vec![format!("{met} of {all} expectations")],
-        };
-        let checks = findings
-            .commands
-            .iter()
-            .filter(|command| command.result.kind == CommandKind::Check);
-        parts.extend(share_passed(
-            findings.flows.iter().map(|flow| flow.verdict).collect(),
-            "flow",
-        ));
-        parts.extend(share_passed(
-            checks.map(|check| check.verdict).collect(),
-            "check",
-        ));
-        let qualifier = if parts.is_empty() {
-            "the plan has no expectations".to_owned()
+        let (statement, states_first_problem) = if let Some(answer) = by_setting::answer(findings) {
+            (Statement::Answer(answer), false)
+        } else if let Some((text, is_effect)) = worst(findings) {
+            (Statement::Worst(text), is_effect)
         } else {
-            parts.join(", ")
+            (Statement::Passed(passed(findings)), false)
         };
         let is_damaged = |counts: chaos_recording::event::AuditCounts| {
             counts.lost + counts.duplicated + counts.out_of_order > 0
@@ -89,7 +84,10 @@ impl Headline {
             .workers
             .iter()
             .any(|worker| worker.state != State::Finished);
-        let text = summary::records(findings)
+        let (acknowledged, outcomes) = summary::records(findings);
+        let text = Phrase::figure(grouped(acknowledged))
+            + " "
+            + &outcomes
             + if has_partial_counts {
                 "; the audit covers only the workers that finished"
             } else {
@@ -101,11 +99,8 @@ impl Headline {
             "Records"
         };
         let only_reads = findings.groups.is_empty() && !findings.backlogs.is_empty();
-        let records = (!summary::has_only_apps(findings) && !only_reads).then_some(HeadlineRow {
-            label,
-            text,
-            is_alarming,
-        });
+        let records = (!summary::has_only_apps(findings) && !only_reads)
+            .then_some(LabelledRow::new(label, text).alarming_if(is_alarming));
         let [throughput, next_to_throughput] = traffic::rows(findings);
         let has_throughput =
             throughput.is_some() || next_to_throughput.is_some() || !findings.backlogs.is_empty();
@@ -116,7 +111,7 @@ impl Headline {
         ];
         let mut rows = Vec::from_iter(findings.watch.iter().map(watched));
         let mut feeder = Vec::new();
-        let mut add = |is_of_producers: bool, row: Option<HeadlineRow>| {
+        let mut add = |is_of_producers: bool, row: Option<LabelledRow>| {
             if is_of_producers && findings.has_feeder {
                 feeder.extend(row);
             } else {
@@ -140,31 +135,22 @@ impl Headline {
             .and_then(LoadTest::describe_shortfall);
         add(
             false,
-            overload.map(|text| HeadlineRow {
-                label: "Overload",
-                text,
-                is_alarming: true,
-            }),
+            overload.map(|text| LabelledRow::new("Overload", text).alarming_if(true)),
         );
         add(true, (!only_reads).then(|| metadata(findings)));
         add(false, consumers(findings));
         add(
             false,
-            workers::sentence(&findings.workers).map(|text| HeadlineRow {
-                label: "Workers",
-                text,
-                is_alarming: has_partial_counts,
-            }),
+            workers::sentence(&findings.workers)
+                .map(|text| LabelledRow::new("Workers", text).alarming_if(has_partial_counts)),
         );
-        rows.extend((!findings.file_settings.is_empty()).then(|| HeadlineRow {
-            label: SETTINGS,
-            text: chaos_common::digits::joined(&findings.file_settings, "; "),
-            is_alarming: false,
-        }));
+        let file_settings = (!findings.file_settings.is_empty())
+            .then(|| LabelledRow::new("Settings", joined(&findings.file_settings, "; ")));
         rows.extend(findings.backlogs.iter().map(traffic::backlog));
         rows.extend(findings.apps.iter().flat_map(rules));
         Self {
-            qualifier,
+            statement,
+            states_first_problem,
             flows: findings.flows.iter().map(flow).collect(),
             apps: findings
                 .apps
@@ -175,7 +161,38 @@ impl Headline {
             commands: commands(findings).collect(),
             feeder,
             rows,
+            file_settings,
         }
+    }
+}
+
+/// Such as `3 of 3 expectations, 1 of 1 flow`.
+fn passed(findings: &Findings) -> String {
+    let met = findings
+        .expectations
+        .iter()
+        .filter(|expectation| expectation.met == Some(true))
+        .count();
+    let mut parts = match findings.expectations.len() {
+        0 => Vec::new(),
+        all => vec![format!("{met} of {all} expectations")],
+    };
+    let checks = findings
+        .commands
+        .iter()
+        .filter(|command| command.result.kind == CommandKind::Check);
+    parts.extend(share_passed(
+        findings.flows.iter().map(|flow| flow.verdict).collect(),
+        "flow",
+    ));
+    parts.extend(share_passed(
+        checks.map(|check| check.verdict).collect(),
+        "check",
+    ));
+    if parts.is_empty() {
+        "the plan has no expectations".to_owned()
+    } else {
+        parts.join(", ")
     }
 }
 
@@ -193,8 +210,8 @@ fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
     })
 }
 
-fn watched(watch: &Watched) -> HeadlineRow {
-    let mut text = span_us(1_000 * watch.duration_ms);
+fn watched(watch: &Watched) -> LabelledRow {
+    let mut text = Phrase::figure(span_us(1_000 * watch.duration_ms));
     if let Some(signal) = &watch.ended_by {
         text.extend(
             watch
@@ -203,35 +220,23 @@ fn watched(watch: &Watched) -> HeadlineRow {
         );
         text += &format!(", until {signal}");
     }
-    HeadlineRow {
-        label: "Watched",
-        text,
-        is_alarming: watch.is_early(),
-    }
+    LabelledRow::new("Watched", text).alarming_if(watch.is_early())
 }
 
-fn flow(flow: &Flow) -> HeadlineRow {
-    HeadlineRow {
-        label: "Flow",
-        text: flows::sentence(flow),
-        is_alarming: flow.verdict != Verdict::Pass,
-    }
+fn flow(flow: &Flow) -> LabelledRow {
+    LabelledRow::new("Flow", flows::sentence(flow)).alarming_if(flow.verdict != Verdict::Pass)
 }
 
 /// A check or helper that did not pass appears among the reasons instead.
-fn commands(findings: &Findings) -> impl Iterator<Item = HeadlineRow> {
+fn commands(findings: &Findings) -> impl Iterator<Item = LabelledRow> {
     let passed = findings
         .commands
         .iter()
         .filter(|command| command.verdict == Verdict::Pass);
-    passed.map(|command| HeadlineRow {
-        label: "Command",
-        text: command.summary.clone(),
-        is_alarming: false,
-    })
+    passed.map(|command| LabelledRow::new("Command", command.summary.clone()))
 }
 
-fn app(app: &App, findings: &Findings) -> Vec<HeadlineRow> {
+fn app(app: &App, findings: &Findings) -> Vec<LabelledRow> {
     let Some(account) = findings.account(&app.name) else {
         return Vec::new();
     };
@@ -241,22 +246,14 @@ fn app(app: &App, findings: &Findings) -> Vec<HeadlineRow> {
         .as_ref()
         .is_some_and(|work| work.verdict != Verdict::Pass);
     let resumed = apps::resumed(app).filter(|_| app.replaced_group.is_none());
-    let resumed = resumed.map(|text| HeadlineRow {
-        label: "Offsets",
-        text,
-        is_alarming: false,
-    });
-    [HeadlineRow {
-        label: "Application",
-        text,
-        is_alarming: is_damaged || has_failed,
-    }]
-    .into_iter()
-    .chain(resumed)
-    .collect()
+    let resumed = resumed.map(|text| LabelledRow::new("Offsets", text));
+    [LabelledRow::new("Application", text).alarming_if(is_damaged || has_failed)]
+        .into_iter()
+        .chain(resumed)
+        .collect()
 }
 
-fn rules(app: &App) -> impl Iterator<Item = HeadlineRow> {
+fn rules(app: &App) -> impl Iterator<Item = LabelledRow> {
     let fired = |rule: &RuleResult| {
         format!(
             "`{}` fired {}: {}",
@@ -276,23 +273,20 @@ fn rules(app: &App) -> impl Iterator<Item = HeadlineRow> {
         .take(RULES_MAX)
         .map(fired)
         .chain(more)
-        .map(|text| HeadlineRow {
-            label: "Rule",
-            text,
-            is_alarming: false,
-        })
+        .map(|text| LabelledRow::new("Rule", text))
 }
 
-fn metadata(findings: &Findings) -> HeadlineRow {
+fn metadata(findings: &Findings) -> LabelledRow {
     let total: Option<u64> = findings
         .groups
         .iter()
         .map(|group| group.metadata_requests.total)
         .sum();
-    let mut text = total.map_or_else(
-        || "request count unknown".to_owned(),
-        |total| counted(total as usize, "request"),
-    );
+    let mut text = match total {
+        Some(1) => Phrase::figure(grouped(1)) + " request",
+        Some(total) => Phrase::figure(grouped(total)) + " requests",
+        None => Phrase::from("request count unknown".to_owned()),
+    };
     text.extend(
         total
             .and(findings.traffic.metadata_requests_per_second_max)
@@ -308,14 +302,10 @@ fn metadata(findings: &Findings) -> HeadlineRow {
             bytes(received)
         );
     }
-    HeadlineRow {
-        label: "Metadata",
-        text,
-        is_alarming: false,
-    }
+    LabelledRow::new("Metadata", text)
 }
 
-fn consumers(findings: &Findings) -> Option<HeadlineRow> {
+fn consumers(findings: &Findings) -> Option<LabelledRow> {
     let readers = findings.consumers.iter().filter(|reader| {
         findings
             .consumer_groups
@@ -323,10 +313,8 @@ fn consumers(findings: &Findings) -> Option<HeadlineRow> {
             .all(|group| group.name != reader.name)
     });
     let all = Some(readers.collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
-    let mut text = format!(
-        "{} records read",
-        grouped(all.iter().map(|consumer| consumer.records).sum())
-    );
+    let records = all.iter().map(|consumer| consumer.records).sum();
+    let mut text = Phrase::figure(grouped(records)) + " records read";
     let rate = findings
         .load_test
         .as_ref()
@@ -337,20 +325,13 @@ fn consumers(findings: &Findings) -> Option<HeadlineRow> {
         .filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION"))
         .sum();
     if truncations > 0 {
-        text.push_str(&format!(
-            "; log truncations after reading: {}",
-            grouped(truncations)
-        ));
+        text += &format!("; log truncations after reading: {}", grouped(truncations));
     }
-    Some(HeadlineRow {
-        label: "Consumers",
-        text,
-        is_alarming: truncations > 0,
-    })
+    Some(LabelledRow::new("Consumers", text).alarming_if(truncations > 0))
 }
 
 /// Skipped and reprocessed records always appear; the rarer findings only when there are some.
-fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
+fn groups(all: &[ConsumerGroup]) -> Option<LabelledRow> {
     let sum = |field: fn(&ConsumerGroup) -> Option<u64>| {
         all.iter()
             .filter(|group| !group.is_app)
@@ -360,10 +341,8 @@ fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
     let is_exact = all
         .iter()
         .all(|group| group.is_app || group.not_audited.is_none());
-    let mut text = format!(
-        "{} processed",
-        grouped(sum(|group| Some(group.totals.processed))?)
-    );
+    let processed = sum(|group| Some(group.totals.processed))?;
+    let mut text = Phrase::figure(grouped(processed)) + " processed";
     // The count, its name, whether zero is shown, and whether more than zero is alarming.
     let findings = [
         (sum(|group| group.totals.skipped), "skipped", true, true),
@@ -422,21 +401,21 @@ fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
         .map(|group| group.name.as_str())
         .collect();
     if !unaudited.is_empty() {
-        text.push_str(&format!(
+        text += &format!(
             "; skipped and reprocessed unknown for {} (not audited)",
             unaudited.join(", ")
-        ));
+        );
     }
-    Some(HeadlineRow {
-        label: "Groups",
-        text,
-        is_alarming: findings
-            .iter()
-            .any(|&(count, .., is_alarming)| is_alarming && count > Some(0)),
-    })
+    Some(
+        LabelledRow::new("Groups", text).alarming_if(
+            findings
+                .iter()
+                .any(|&(count, .., is_alarming)| is_alarming && count > Some(0)),
+        ),
+    )
 }
 
-fn transactions(findings: &Findings) -> Option<HeadlineRow> {
+fn transactions(findings: &Findings) -> Option<LabelledRow> {
     let sum = |field: fn(&TransactionCounts) -> Option<u64>| {
         findings
             .transactions
@@ -446,11 +425,8 @@ fn transactions(findings: &Findings) -> Option<HeadlineRow> {
     };
     let committed = sum(|counts| Some(counts.committed))?;
     let aborted = sum(|counts| Some(counts.aborted))?;
-    let mut text = format!(
-        "{} transactions committed, {} aborted",
-        grouped(committed),
-        grouped(aborted)
-    );
+    let mut text = Phrase::figure(grouped(committed));
+    text += &format!(" transactions committed, {} aborted", grouped(aborted));
     text.extend(
         sum(|counts| Some(counts.indeterminate))
             .filter(|count| *count > 0)
@@ -478,9 +454,8 @@ fn transactions(findings: &Findings) -> Option<HeadlineRow> {
         .max()
         .filter(|ms| *ms > 0);
     text.extend(blocked_ms.map(|ms| format!("; readers blocked for up to {}", span_ms(ms))));
-    Some(HeadlineRow {
-        label: "Atomicity",
-        text,
-        is_alarming: not_atomic.is_some_and(|count| count.at_least > 0),
-    })
+    Some(
+        LabelledRow::new("Atomicity", text)
+            .alarming_if(not_atomic.is_some_and(|count| count.at_least > 0)),
+    )
 }

@@ -1,5 +1,4 @@
-//! Escaping and tables for GitHub Flavored Markdown. Used by the Markdown reports of runs and
-//! comparisons, which decide the content.
+//! Escaping and tables for GitHub Flavored Markdown.
 
 use super::text::table::Table;
 use chaos_common::digits::joined;
@@ -37,13 +36,13 @@ pub(crate) fn code(text: &str) -> Vec<String> {
     lines.map(|line| format!("    {line}")).collect()
 }
 
-/// Renders a table and escapes its cells. Every line ends with a newline. `None` if it has no rows.
+/// Renders a table without its empty columns, and escapes its cells. Every line ends with a newline.
+/// `None` if it has no rows.
 pub(crate) fn table(table: &Table) -> Option<String> {
-    (!table.rows().is_empty()).then(|| columns(table, &Vec::from_iter(0..table.columns().len())))
-}
-
-/// The same for the columns at these positions.
-pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
+    let shown = table.used_columns();
+    if shown.is_empty() {
+        return None;
+    }
     let header = joined(
         shown.iter().map(|at| escape(&table.columns()[*at].0)),
         " | ",
@@ -55,7 +54,7 @@ pub(crate) fn columns(table: &Table, shown: &[usize]) -> String {
             joined(shown.iter().map(|at| escape(&row.cells[*at].text)), " | ")
         )
     }));
-    text
+    Some(text)
 }
 
 #[cfg(test)]

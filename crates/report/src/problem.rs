@@ -19,6 +19,8 @@ use chaos_common::ordering::Order;
 
 pub(crate) const WIDTH: usize = 100;
 const LABEL_WIDTH: usize = 10;
+/// Stands for the directory of a result in a command.
+pub(crate) const ANY_FOLDER: &str = "DIR";
 
 /// How much of a problem its block has, beside its step and cause.
 #[derive(Clone, Copy, Debug)]
@@ -81,28 +83,26 @@ pub(crate) fn worst(findings: &Findings) -> Option<(String, bool)> {
 }
 
 /// The problems, of which the first with a fix for an application's own code or settings gets the
-/// commands that verify it. `folder` has the results.
+/// commands that verify it. `folder` has the results. A file can be moved or published, so it names
+/// none.
 pub(crate) fn with_verification(
     mut problems: Vec<Problem>,
     repetition: Option<&Repetition>,
-    folder: &Path,
+    folder: Option<&Path>,
 ) -> Vec<Problem> {
     let mut fixes = problems
         .iter_mut()
         .filter_map(|problem| problem.fixes.first_mut());
     if let Some(fix) = fixes.find(|fix| fix.mechanism.is_some() && fix.command.is_none()) {
-        fix.command = repetition.map(|repetition| repetition.commands(folder));
+        fix.command = repetition.map(|repetition| match folder {
+            Some(folder) => repetition.commands(folder),
+            None => {
+                let commands = repetition.commands(Path::new(ANY_FOLDER));
+                format!("{commands}  # {ANY_FOLDER} is the directory of this result")
+            }
+        });
     }
     problems
-}
-
-/// What joins a verdict and the worst problem.
-pub(crate) fn connective(verdict: Verdict) -> &'static str {
-    if verdict == Verdict::Pass {
-        ", but"
-    } else {
-        ":"
-    }
 }
 
 /// What a PASS does not cover, because no flow checks an input or the plan has ruled out the audit.

@@ -3,13 +3,14 @@
 
 use maud::Markup;
 
-use self::Section::{Chart, Html, Table, Tables, Text};
+use self::Section::{Chart, Common, Html, Page, Table, Tables, Terminal};
+use super::document::{Block, Emphasis};
 use super::html::sections::{self as page, Input};
 use super::html::{self, Content};
 use super::text::table::Titled;
 use super::text::{
-    TextPage, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters,
-    steps, storm, workers,
+    apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm,
+    workers,
 };
 use chaos_analysis::Findings;
 
@@ -23,9 +24,13 @@ pub(super) enum Section {
     Table(Chapter, &'static str, fn(&Findings) -> Titled),
     /// In `--details` and HTML.
     Tables(Chapter, fn(&Findings) -> Vec<TableWithId>),
+    /// In `--details` and HTML.
+    Common(Chapter, fn(&Findings) -> Block),
     /// Only in `--details`.
-    Text(fn(&mut TextPage, &Findings)),
+    Terminal(fn(&Findings) -> Block),
     /// Only in HTML.
+    Page(Chapter, fn(Input<'_>) -> Vec<Block>),
+    /// Only in HTML, which no other format could show.
     Html(Chapter, fn(Input<'_>) -> Markup),
     /// Only in HTML: the chart's name in the scripts, its caption, the file that has its data, and
     /// whether there is any.
@@ -40,7 +45,7 @@ pub(super) enum Section {
 
 /// In the order of the terminal. HTML keeps this order within each chapter.
 pub(super) const SECTIONS: &[Section] = &[
-    Html("overview", html::overview::section),
+    Page("overview", html::overview::section),
     Html("problems", html::problems::others),
     Html("application", html::apps::overview),
     Html("load-test", |run| {
@@ -51,24 +56,22 @@ pub(super) const SECTIONS: &[Section] = &[
     Html("other-incidents", |run| {
         html::incidents::others(run.incidents)
     }),
-    Html("warnings", |run| {
-        html::summary::list(
-            "warnings",
-            &head::all_warnings(run.content.findings),
-            "warnings",
-        )
+    Page("warnings", |run| {
+        let warnings = head::all_warnings(run.content.findings);
+        vec![Block::List(Emphasis::Warning, warnings)]
     }),
-    Html("summary", |run| {
-        html::summary::list("lines", &run.content.findings.summary, "observations")
+    Page("summary", |run| {
+        let observations = run.content.findings.summary.clone();
+        vec![Block::List(Emphasis::Plain, observations)]
     }),
-    Text(head::expectations),
     Html("expectations", |run| {
-        html::summary::verdict(run.content.findings)
+        html::inline_code::list("reasons", &run.content.findings.reasons)
     }),
-    Text(|page, findings| page.table(&steps::steps(findings, |_| true))),
+    Table("expectations", "table-expectations", head::expectations),
+    Terminal(|findings| Block::Table(steps::steps(findings, |_| true), None)),
     Html("steps", |run| html::steps::section(run.content)),
     Tables("steps", steps::unattributed_stalls),
-    Text(layers::layers),
+    Terminal(layers::layers),
     Html("layers", |run| html::layers::section(run.content)),
     Chart(
         "timeline",
@@ -147,32 +150,44 @@ pub(super) const SECTIONS: &[Section] = &[
         "facts.jsonl",
         page::has_generator,
     ),
-    Text(|page, findings| page.list("Load generator", &groups::generator(findings))),
-    Html("generator", |run| {
-        page::lines("Load generator", &groups::generator(run.content.findings))
+    Common("generator", |findings| {
+        Block::headed_list("Load generator", groups::generator(findings))
     }),
     Table("generator", "table-workers", |findings| {
         workers::table(&findings.workers)
     }),
-    Text(|page, findings| page.list("Client processes", &groups::processes(findings))),
-    Html("generator", |run| {
-        page::lines(
-            "External client processes",
-            &groups::processes(run.content.findings),
-        )
+    Common("generator", |findings| {
+        Block::headed_list("Client processes", groups::processes(findings))
     }),
-    Text(layers::probes),
-    Html("generator", |run| page::probes(run.content.findings)),
+    Common("generator", layers::probes),
     Html("about", |run| html::about::section(run.content)),
 ];
 
 impl Section {
     pub(super) fn chapter(&self) -> Option<Chapter> {
         match self {
-            Table(chapter, ..) | Tables(chapter, _) | Html(chapter, _) | Chart(chapter, ..) => {
-                Some(chapter)
+            Table(chapter, ..)
+            | Tables(chapter, _)
+            | Common(chapter, _)
+            | Page(chapter, _)
+            | Html(chapter, _)
+            | Chart(chapter, ..) => Some(chapter),
+            Terminal(_) => None,
+        }
+    }
+
+    /// What both `--details` and HTML show of it.
+    pub(super) fn common_blocks(&self, findings: &Findings) -> Vec<Block> {
+        match self {
+            Table(_, id, build) => vec![Block::Table(build(findings), Some(*id))],
+            Tables(_, build) => {
+                let tables = build(findings).into_iter();
+                tables
+                    .map(|(id, titled)| Block::Table(titled, Some(id)))
+                    .collect()
             }
-            Text(_) => None,
+            Common(_, build) => vec![build(findings)],
+            Terminal(_) | Page(..) | Html(..) | Chart(..) => Vec::new(),
         }
     }
 }

@@ -9,7 +9,7 @@ use chaos_analysis::compare::results::ComparisonFindings;
 use chaos_analysis::compare::runs::{RunMetric, VariantRuns};
 use chaos_analysis::compare::{Options, compare, refresh};
 use chaos_report::compare::html::{COMPARE, ComparedPlan, Content, page};
-use chaos_report::compare::{csv, json, markdown, screen, text};
+use chaos_report::compare::{csv, json, summary};
 use chaos_report::replay::Replay;
 
 /// Output options of a comparison.
@@ -76,9 +76,9 @@ pub(super) fn print_report(
     };
     let report = match options.format {
         Format::Json => json::compare_json(&findings)?,
-        Format::Markdown => markdown::render(&findings, options.details),
-        Format::Text if options.details => text::render(&findings, options.colours),
-        Format::Text => screen::render(&findings, options.colours),
+        Format::Markdown => summary::markdown(&findings, options.details),
+        Format::Text if options.details => summary::details(&findings, options.colours),
+        Format::Text => summary::screen(&findings, options.colours),
     };
     write!(out, "{report}")?;
     if let Some(folder) = written

@@ -72,7 +72,7 @@ fn a_comparison_counts_the_exits() {
         command.arg(format!("--variant={name}={}", run.path().display()));
     }
     let printed = text(&command.output().unwrap());
-    let row = printed.lines().find(|line| line.starts_with("  Exits"));
+    let row = printed.lines().find(|line| line.starts_with("Exits"));
     let cells = Vec::from_iter(row.expect(&printed).split_whitespace());
     assert!(cells.contains(&"1") && cells.contains(&"0"), "{printed}");
 }

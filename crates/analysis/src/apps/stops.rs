@@ -86,6 +86,14 @@ pub(crate) struct StopFailure {
     pub(crate) served_second: Option<i64>,
 }
 
+impl App {
+    /// How often this instance exited without a step.
+    pub(crate) fn exits_of(&self, instance: u32) -> usize {
+        let own = self.stops.iter().filter(|stop| stop.instance == instance);
+        own.filter(|stop| stop.exit().is_some()).count()
+    }
+}
+
 impl InstanceStop {
     pub(crate) fn silent(&self) -> Option<Silent> {
         match self.kind {

@@ -259,11 +259,10 @@ fn exits(problem: &Problem, findings: &Findings) -> u64 {
         .apps
         .iter()
         .filter(|app| problem.concerns(&app.name));
-    let stops = apps.flat_map(|app| &app.stops);
-    let is_own = |instance| matches!(problem.key, Key::Exit(_, own) if own == instance);
-    stops
-        .filter(|stop| stop.exit().is_some() && is_own(stop.instance))
-        .count() as u64
+    match problem.key {
+        Key::Exit(_, instance) => apps.map(|app| app.exits_of(instance) as u64).sum(),
+        _ => 0,
+    }
 }
 
 fn client_outage(incidents: &[Incident]) -> Option<Entry> {

@@ -81,11 +81,7 @@ fn crash(app: &App, findings: &Findings) -> Option<Problem> {
 
 /// All exits of the instance whose first one this is.
 fn exits(app: &App, stop: &InstanceStop, exit: &Exit) -> Problem {
-    let own = app
-        .stops
-        .iter()
-        .filter(|other| other.instance == stop.instance);
-    let count = own.filter(|other| other.exit().is_some()).count();
+    let count = app.exits_of(stop.instance);
     let mut effect = describe_exit(app, exit, millis(stop.at_us));
     if let Some((_, what)) = app.unfinished_exit(stop.instance) {
         effect += &format!(", and {what}");

@@ -3,7 +3,6 @@
 use super::findings::{ClientFinding, StormFinding};
 use crate::Findings;
 use crate::findings::{RequesterFinding, StepFinding};
-use crate::roles::step_phrase;
 use chaos_common::digits::{self, grouped};
 
 /// A peak below this many requests per second, or below twice the baseline peak, is not a storm.
@@ -160,10 +159,7 @@ fn step_of(findings: &Findings, part: &StormFinding) -> Option<String> {
         .steps
         .iter()
         .find(|step| Some(step.step) == part.step)?;
-    Some(match nodes.as_slice() {
-        [node] if action != "link" => step_phrase(action, &findings.roles.name(*node)),
-        _ => step_phrase(action, target),
-    })
+    Some(findings.roles.step_phrase(action, target, nodes))
 }
 
 /// Milliseconds with one decimal.

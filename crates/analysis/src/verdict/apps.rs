@@ -238,7 +238,7 @@ pub(super) fn not_exposed(run: &Evidence<'_>) -> Option<String> {
                 .steps
                 .steps()
                 .find(|step| step.outcome != Some(StepOutcome::Done) && !run.allows(step))?;
-            Some(format!("{} did not complete", step_name(step)))
+            Some(format!("{} did not complete", step_name(run, step)))
         }
     }
 }

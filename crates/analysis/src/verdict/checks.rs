@@ -471,7 +471,7 @@ impl Rule {
                 } else {
                     format!(" ({})", step.detail)
                 };
-                vec![format!("{} {what}{detail}", step_name(step))]
+                vec![format!("{} {what}{detail}", step_name(run, step))]
             }
             (Self::Expectation(find), CheckSubject::Expectation(expectation, _)) => {
                 find(expectation)

@@ -33,7 +33,7 @@ pub(super) fn step_without_work(run: &Evidence<'_>, step: &StepRecord) -> Vec<St
         is_untested,
         format!(
             "{} tested nothing, because no client had work left; lengthen the load",
-            step_name(step)
+            step_name(run, step)
         ),
     )
 }
@@ -50,7 +50,7 @@ pub(super) fn kill_not_a_crash(run: &Evidence<'_>, step: &StepRecord) -> Vec<Str
         format!(
             "{} did not test a crash, because the broker got SIGTERM first; set \
              `shareProcessNamespace: true` in its pod",
-            step_name(step)
+            step_name(run, step)
         ),
     )
 }

@@ -2,37 +2,26 @@
 
 use maud::{Markup, html};
 
-use super::summary::{AT_LEAST, level_cells};
 use super::{LATENCIES, Report, p99_spread_us, p99_us};
-use crate::headline::HeadlineRow;
-use crate::html::frame::static_page;
-use crate::html::head::warning_count;
+use crate::document::{Block, Document, Emphasis, Head, Name, Section, Statement};
+use crate::html::frame::Frame;
 use crate::html::plot::{Line, Scale, Stroke, plot};
 use crate::html::table::table;
-use crate::html::{about, load_test, overview, summary};
+use crate::html::{about, load_test};
+use crate::problem::WIDTH;
 use crate::text::table::{Table, Titled};
 use chaos_analysis::bench::{BenchRun, Goal};
 use chaos_common::digits::{grouped, span_us};
 
 impl Report<'_> {
     pub(super) fn page(&self) -> String {
-        // A tile stresses the number with which it begins.
-        let tile = |row: HeadlineRow| match row.text.strip_prefix(AT_LEAST) {
-            Some(text) => HeadlineRow {
-                label: "Cluster, at least",
-                text: text.to_owned(),
-                ..row
-            },
-            None => row,
-        };
-        let overview = html! {
-            dl class="key-numbers" {
-                @for row in self.rows() { (overview::key_number(&tile(row))) }
-            }
-            (load_test::limit(self.results.limit.as_ref()))
-            @if let Some(advice) = self.workers_advice() { p { (advice) } }
-            (self.curves())
-        };
+        let rows = self.rows();
+        let answer = rows.first().map(|first| first.text.to_string());
+        let mut overview = vec![Block::Rows(rows)];
+        overview.extend(self.results.limit.clone().map(Block::from));
+        let advice = Vec::from_iter(self.workers_advice());
+        overview.push(Block::Paragraphs(Emphasis::Plain, advice));
+        overview.push(Block::Figure(self.curves()));
         let main = self
             .bench
             .runs
@@ -43,29 +32,27 @@ impl Report<'_> {
             (about::run_details(self.first, None))
         };
         let warnings = [self.option_warnings, &self.first.warnings, &self.warnings].concat();
-        let header = html! {
-            h1 { (self.bench.plan) }
-            @if let Some(first) = self.rows().first() { p class="worst" { (first.text) } }
-            (warning_count(warnings.len()))
-            p class="facts" { (self.first.cluster().unwrap_or_default()) }
-            @for (label, text) in self.settings() { p class="facts" { (label) ": " (text) } }
+        let mut facts = Vec::from_iter(self.first.cluster());
+        let settings = self.settings().into_iter();
+        facts.extend(settings.map(|(label, text)| format!("{label}: {text}")));
+        let document = Document {
+            head: Head {
+                statement: answer.map(Statement::Answer),
+                about: facts,
+                ..Head::new(Name::Plan(self.bench.plan.clone()))
+            },
+            sections: vec![
+                Section::new("overview", "Overview", overview),
+                Section::warnings(warnings),
+                Section::figure("runs", "Runs", self.runs()),
+                Section::figure("about", "Starting settings, plan and environment", about),
+            ],
+            width: WIDTH,
         };
-        let sections = vec![
-            ("overview", "Overview", overview),
-            (
-                "warnings",
-                "Warnings",
-                summary::list("warnings", &warnings, "warnings"),
-            ),
-            ("runs", "Runs", self.runs()),
-            ("about", "Starting settings, plan and environment", about),
-        ];
-        static_page(
-            format!("{}: benchmark", self.bench.plan),
-            header,
-            sections,
-            None,
-        )
+        document.page(&Frame::of_stored_result(format!(
+            "{}: benchmark",
+            self.bench.plan
+        )))
     }
 
     fn curves(&self) -> Markup {
@@ -80,16 +67,6 @@ impl Report<'_> {
             ));
         }
         let curves = self.latency_curves();
-        let mut levels = Table::new(&["<with", "<load", "produce p99", "end-to-end p99"]);
-        for (settings, of_curve) in &curves {
-            for level in of_curve {
-                levels.row(
-                    [(*settings).to_owned()]
-                        .into_iter()
-                        .chain(level_cells(*level)),
-                );
-            }
-        }
         let held = self
             .results
             .cluster
@@ -100,14 +77,7 @@ impl Report<'_> {
             div class="line-charts" {
                 (self.timeline()) @if !curves.is_empty() { (self.latencies()) }
             }
-            @if !curves.is_empty() {
-                (
-                    table(
-                        &Titled::new("The median and the range of the runs", levels),
-                        Some("table-levels")
-                    )
-                )
-            }
+            (table(&self.levels(), Some("table-levels")))
             @if let Some(test) = held {
                 @let curves = [(String::new(), &test.curves)];
                 h3 { "The first run at the cluster's sustained rate" }

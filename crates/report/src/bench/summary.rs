@@ -4,34 +4,32 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
-use crate::headline::{HeadlineRow, traffic};
-use crate::summary::{labelled, limit_lines};
+use crate::document::{
+    Block, Document, Emphasis, Head, LabelledRow, Name, Phrase, Section, Statement,
+};
+use crate::headline::traffic;
+use crate::problem::WIDTH;
 use crate::text::style::Style;
+use crate::text::table::{Table, Titled};
 use chaos_analysis::bench::{BenchRun, Capacity, CatchUp, Goal, Level, Purpose, describe_changes};
 use chaos_analysis::findings::Quantiles;
 use chaos_analysis::load_test::model::{LimitKind, LoadTest};
 use chaos_common::digits::{counted, grouped, joined, listed, span_us};
 use chaos_common::ordering::Tree;
 
-pub(super) const AT_LEAST: &str = "at least ";
-
-fn row(label: &'static str, text: String, is_alarming: bool) -> HeadlineRow {
-    HeadlineRow {
-        label,
-        text,
-        is_alarming,
-    }
+fn row(label: &'static str, text: impl Into<Phrase>, is_alarming: bool) -> LabelledRow {
+    LabelledRow::new(label, text).alarming_if(is_alarming)
 }
 
-fn throughput(rate: f64, test: &LoadTest) -> String {
+fn throughput(rate: f64, test: &LoadTest) -> Phrase {
     traffic::per_second(rate, test.value_bytes.map(|bytes| (bytes * rate) as u64))
 }
 
 /// The count and the time behind the rate of writes.
-fn records(run: &BenchRun, test: &LoadTest) -> Option<HeadlineRow> {
+fn records(run: &BenchRun, test: &LoadTest) -> Option<LabelledRow> {
     let written = test.written?;
     let time = span_us((test.seconds * 1e6).round() as u64);
-    let mut text = format!("{} written in {time}", grouped(written));
+    let mut text = Phrase::figure(grouped(written)) + &format!(" written in {time}");
     if let Some(all) = run.acknowledged.filter(|all| *all != written) {
         text += &format!(" of measured time, and {} in the whole run", grouped(all));
     }
@@ -73,14 +71,14 @@ fn catch_up(
         duration_ms,
         written_per_second,
     }: CatchUp,
-) -> HeadlineRow {
+) -> LabelledRow {
     let down = span_us(1_000 * down_ms.unsigned_abs());
     let mut text = match duration_ms {
-        Some(ms) => format!(
-            "{} from its start until it was in sync, after {down} down",
-            span_us(1_000 * ms.unsigned_abs())
-        ),
-        None => format!("it was not in sync when the wait ended, after {down} down"),
+        Some(ms) => {
+            Phrase::figure(span_us(1_000 * ms.unsigned_abs()))
+                + &format!(" from its start until it was in sync, after {down} down")
+        }
+        None => format!("it was not in sync when the wait ended, after {down} down").into(),
     };
     text.extend(
         written_per_second
@@ -90,7 +88,7 @@ fn catch_up(
 }
 
 /// The load, and the median and range of each p99.
-pub(super) fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
+fn level_cells((percent, runs): Level<'_, '_>) -> [String; 3] {
     let [produce, end_to_end] = LATENCIES.map(|(_, latency)| {
         match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
             Some([_, median, _]) if runs.len() == 1 => format!("{median} (one run)"),
@@ -135,28 +133,21 @@ impl Report<'_> {
         label: &'static str,
         lead: &str,
         capacity: &Capacity<'_>,
-    ) -> Option<HeadlineRow> {
+    ) -> Option<LabelledRow> {
         let latest = capacity.maxima.last()?;
         let maximum = range(capacity.maximum()?.map(whole));
         let spread = format!("{maximum} in {}", counted(capacity.maxima.len(), "run"));
         if self.bench.goal == Goal::Limit {
             let rate = throughput(latest.records_per_second()?, latest);
-            return Some(row(
-                label,
-                format!(
-                    "{lead}{rate} at the maximum rate for {:.0} s; {spread}",
-                    latest.seconds
-                ),
-                false,
-            ));
+            let rest = format!(" at the maximum rate for {:.0} s; {spread}", latest.seconds);
+            return Some(row(label, rate.preceded_by(lead) + &rest, false));
         }
         let mut text = match &capacity.held {
-            Some(held) => format!(
-                "{lead}{}, held for {} s",
-                throughput(held.rate as f64, latest),
-                held.seconds
-            ),
-            None => "no rate was held".to_owned(),
+            Some(held) => {
+                throughput(held.rate as f64, latest).preceded_by(lead)
+                    + &format!(", held for {} s", held.seconds)
+            }
+            None => "no rate was held".to_owned().into(),
         };
         let p99_us = capacity
             .held
@@ -180,27 +171,30 @@ impl Report<'_> {
         };
         Some(row(
             label,
-            format!("{text}; {overloaded} {spread}"),
+            text + &format!("; {overloaded} {spread}"),
             capacity.held.is_none(),
         ))
     }
 
-    fn rows_of_search(&self) -> Vec<HeadlineRow> {
+    /// The rate that a search has found.
+    fn cluster_rate(&self) -> Option<LabelledRow> {
+        let lead = if self.results.is_lower_bound() {
+            "at least "
+        } else {
+            ""
+        };
+        self.capacity("Cluster", lead, &self.results.cluster)
+    }
+
+    /// The rows below that rate.
+    fn rows_of_search(&self) -> Vec<LabelledRow> {
         let results = &self.results;
         let changes = &self.results.cluster.changes;
-        let mut rows = Vec::from_iter(self.capacity(
-            "Cluster",
-            if results.is_lower_bound() {
-                AT_LEAST
-            } else {
-                ""
-            },
-            &results.cluster,
-        ));
+        let mut rows = Vec::new();
         if !changes.is_empty() {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
-        } else if !rows.is_empty() {
+        } else if results.cluster.maximum().is_some() {
             let text = format!("yours; {}", trials(&self.bench.runs));
             rows.push(row("Settings", text, false));
         }
@@ -258,12 +252,12 @@ impl Report<'_> {
         rows
     }
 
-    pub(super) fn rows(&self) -> Vec<HeadlineRow> {
-        let mut rows = match self.bench.runs.first() {
+    pub(super) fn rows(&self) -> Vec<LabelledRow> {
+        let (mut rate, others) = match self.bench.runs.first() {
             Some(run) if self.bench.goal == Goal::Run || run.is_interrupted => {
-                Self::rows_of_run(run)
+                (Self::rate_of_run(run), Self::rows_of_run(run))
             }
-            _ => self.rows_of_search(),
+            _ => (self.cluster_rate(), self.rows_of_search()),
         };
         let lost = self
             .bench
@@ -272,35 +266,35 @@ impl Report<'_> {
             .filter_map(|run| run.load_test.as_ref())
             .flat_map(|test| &test.lost_brokers);
         let lost = Vec::from_iter(BTreeSet::of(lost.map(|lost| lost.broker)));
-        if let Some(rate) = rows
-            .iter_mut()
-            .find(|row| !lost.is_empty() && ["Cluster", "Throughput"].contains(&row.label))
+        if let Some(rate) = &mut rate
+            && !lost.is_empty()
         {
             rate.text += &format!("; broker {} failed during the benchmark", listed(&lost));
-            rate.is_alarming = true;
+            rate.emphasis = Emphasis::Alarming;
         }
+        let mut rows = Vec::from_iter(rate.into_iter().chain(others));
         if self.first.is_unoptimised() {
             rows.push(traffic::unoptimised());
         }
         rows
     }
 
-    fn rows_of_run(run: &BenchRun) -> Vec<HeadlineRow> {
+    fn rate_of_run(run: &BenchRun) -> Option<LabelledRow> {
+        let test = run.load_test.as_ref()?;
+        let mut text = throughput(test.written_per_second?, test) + " written";
+        let read = test.read_per_second;
+        text.extend(read.map(|rate| format!(", {} read", throughput(rate, test))));
+        Some(row("Throughput", text, false))
+    }
+
+    /// The rows below that rate.
+    fn rows_of_run(run: &BenchRun) -> Vec<LabelledRow> {
         let mut rows = Vec::new();
         if let Some(test) = run
             .load_test
             .as_ref()
             .filter(|test| test.written_per_second.is_some())
         {
-            let rates = [
-                (test.written_per_second, "written"),
-                (test.read_per_second, "read"),
-            ];
-            let rates =
-                Vec::from_iter(rates.into_iter().filter_map(|(rate, verb)| {
-                    Some(format!("{} {verb}", throughput(rate?, test)))
-                }));
-            rows.push(row("Throughput", rates.join(", "), false));
             rows.extend(records(run, test));
             let remark = if test.limit.is_some() {
                 ", with the wait in the clients' queues"
@@ -384,51 +378,46 @@ impl Report<'_> {
         lines
     }
 
-    pub fn text(&self, folder_with_page: Option<&Path>, style: Style) -> String {
-        let mut lines = vec![style.heading(&format!(
-            "{}  {}",
-            self.bench.plan,
-            self.first.cluster().unwrap_or_default()
-        ))];
-        for row in self.rows() {
-            lines.extend(labelled(row.label, &row.text).map(|line| {
-                if row.is_alarming {
-                    style.bad(&line)
-                } else {
-                    line
-                }
-            }));
-        }
-        for (label, text) in self.settings() {
-            lines.extend(labelled(label, &text));
-        }
-        lines.extend(self.results.limit.iter().flat_map(limit_lines));
-        lines.extend(
-            self.workers_advice()
-                .iter()
-                .flat_map(|advice| labelled("Workers", advice)),
-        );
+    /// The median and the range of the runs at each share of the sustained rate.
+    pub(super) fn levels(&self) -> Titled {
+        let mut table = Table::new(&["<Latency with", "<load", "produce p99", "end-to-end p99"]);
         for (settings, levels) in self.latency_curves() {
-            let head = (
-                "Latency",
-                [&format!("with {settings}"), "produce p99", "end-to-end p99"].map(str::to_owned),
-            );
-            let table = std::iter::once(head)
-                .chain(levels.into_iter().map(|level| ("", level_cells(level))));
-            lines.extend(table.map(|(label, [load, produce, end_to_end])| {
-                format!("{label:12}{load:21}{produce:31}{end_to_end}")
-            }));
+            for level in levels {
+                table.row([settings.to_owned()].into_iter().chain(level_cells(level)));
+            }
         }
-        lines.extend(
-            self.warnings
-                .iter()
-                .flat_map(|warning| labelled("Warning", warning))
-                .map(|line| style.warning(&line)),
-        );
-        if let Some(folder) = folder_with_page {
-            lines.push(format!("Report      {}", folder.join(PAGE).display()));
-        }
-        lines.join("\n") + "\n"
+        Titled::new("The median and the range of the runs", table.within(WIDTH))
+    }
+
+    pub fn text(&self, folder_with_page: Option<&Path>, style: Style) -> String {
+        let mut rows = self.rows();
+        let settings = self.settings().into_iter();
+        rows.extend(settings.map(|(label, text)| row(label, text, false)));
+        let workers = self
+            .workers_advice()
+            .map(|advice| row("Workers", advice, false));
+        let mut results = vec![Block::Rows(rows)];
+        results.extend(self.results.limit.clone().map(Block::from));
+        results.push(Block::Rows(Vec::from_iter(workers)));
+
+        let warnings = self.warnings.iter().cloned().map(LabelledRow::warning);
+        let mut ending = vec![Block::Rows(warnings.collect())];
+        ending.extend(folder_with_page.map(|folder| Block::Path("Report", folder.join(PAGE))));
+
+        let blocks = vec![
+            Block::Group(results),
+            Block::UntitledTable(self.levels(), None),
+            Block::Group(ending),
+        ];
+        let document = Document {
+            head: Head {
+                statement: self.first.cluster().map(Statement::Answer),
+                ..Head::new(Name::Plan(self.bench.plan.clone()))
+            },
+            sections: vec![Section::new("overview", "Overview", blocks)],
+            width: WIDTH,
+        };
+        document.text(style.colour)
     }
 }
 

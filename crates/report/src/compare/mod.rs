@@ -5,10 +5,9 @@
 pub mod csv;
 pub mod html;
 pub mod json;
-pub mod markdown;
 mod overview;
-pub mod screen;
-pub mod text;
+pub mod summary;
+mod tables;
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! Exact output for small synthetic comparisons.
 
-use super::{csv, json, markdown, screen, text};
+use super::{csv, json, summary};
 use chaos_analysis::compare::results::{ComparisonFindings, Drift};
 use chaos_analysis::compare::runs::{MetricName, RunMetric, RunMetrics, Unit, VariantRuns};
 use chaos_analysis::compare::{Options, compare};
@@ -81,13 +81,13 @@ pub(super) fn sample_findings(runs: u32) -> ComparisonFindings {
 
 #[test]
 fn the_page_shows_what_differs_and_what_does_not() {
-    let page = text::render(&sample_findings(8), false);
+    let page = summary::details(&sample_findings(8), false);
     assert_eq!(page, include_str!("sample.txt"));
 }
 
 #[test]
 fn the_page_reports_too_few_runs() {
-    let page = text::render(&sample_findings(3), false);
+    let page = summary::details(&sample_findings(3), false);
     assert!(page.contains("no, no overlap  5 runs"), "{page}");
     assert!(page.contains("of the mean, by Student's t"), "{page}");
 }
@@ -100,7 +100,7 @@ fn the_page_keeps_its_width_with_many_variants() {
         cell.name = format!("max-age={copy}00s");
         many.push(cell);
     }
-    let page = text::render(&compare(&many, Options::default()), false);
+    let page = summary::details(&compare(&many, Options::default()), false);
     let widest = page.lines().map(|line| line.chars().count()).max();
     assert!(
         widest.is_some_and(|widest| widest <= 140),
@@ -116,8 +116,8 @@ fn the_page_keeps_its_width_with_many_variants() {
 fn colour_is_only_where_it_is_allowed() {
     let findings = sample_findings(8);
     assert!(
-        !text::render(&findings, false).contains('\u{1b}')
-            && text::render(&findings, true).contains('\u{1b}')
+        !summary::details(&findings, false).contains('\u{1b}')
+            && summary::details(&findings, true).contains('\u{1b}')
     );
 }
 
@@ -161,7 +161,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
         run.metrics.push(alias);
     }
     let findings = compare(&variants, Options::default());
-    let page = text::render(&findings, false);
+    let page = summary::details(&findings, false);
     assert!(
         page.contains("outage.max (steps) has the same values as outage.max (kill)"),
         "{page}"
@@ -201,7 +201,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
 #[test]
 fn drift_is_a_column_of_every_table() {
     let mut findings = sample_findings(8);
-    assert!(!text::render(&findings, false).contains("  drift"));
+    assert!(!summary::details(&findings, false).contains("  drift"));
     findings.metrics[0].drift = vec![
         Drift::Trend { change: 300.0 },
         Drift::TrendOfVariant {
@@ -210,8 +210,8 @@ fn drift_is_a_column_of_every_table() {
         },
     ];
     assert!(
-        text::render(&findings, false).contains("  drift\n")
-            && text::render(&findings, false).contains("trend, trend-of-cell\n")
+        summary::details(&findings, false).contains("  drift\n")
+            && summary::details(&findings, false).contains("trend, trend-of-cell\n")
     );
     let variants = csv::compare_csv(&findings).unwrap();
     let differences = csv::differences_csv(&findings).unwrap();
@@ -283,7 +283,7 @@ fn the_same_findings_give_the_same_bytes() {
     let files = || {
         let findings = sample_findings(8);
         [
-            text::render(&findings, true),
+            summary::details(&findings, true),
             csv::compare_csv(&findings).unwrap(),
             csv::differences_csv(&findings).unwrap(),
             json::compare_json(&findings).unwrap(),
@@ -296,7 +296,7 @@ fn the_same_findings_give_the_same_bytes() {
 fn nothing_to_compare_gives_a_short_page_and_headers() {
     let findings = compare(&[], Options::default());
     assert_eq!(
-        text::render(&findings, false),
+        summary::details(&findings, false),
         "There is nothing to compare\n"
     );
     assert_eq!(
@@ -326,7 +326,7 @@ fn add(
 
 /// The default output with single spaces, after checking that it fits.
 fn screen_of(variants: &[VariantRuns]) -> String {
-    let screen = screen::render(&compare(variants, Options::default()), false);
+    let screen = summary::screen(&compare(variants, Options::default()), false);
     assert!(
         screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100),
         "{screen}"
@@ -634,7 +634,7 @@ fn many_variants_differences_and_warnings_fit_the_screen() {
         &screen_of(&many),
         "with `v1`, `v2`, `v3`, `v4`, `v5`, `v6`, `v7`, `v8` and 5 more, `billing` lost 1 to 13 \
          records; with `v0`, it lost none",
-        &["*13,000,000", "more variants.", "more warnings."],
+        &["*13,000,000", "more variants.", "and 1 more warning."],
     );
 }
 
@@ -670,10 +670,10 @@ fn names_stay_text_in_markdown() {
         Unit::Count,
         |variant, _| Some(f64::from(variant)),
     );
-    let text = markdown::render(&compare(&variants, Options::default()), true);
+    let text = summary::markdown(&compare(&variants, Options::default()), true);
     assert!(
         text.contains(r"|  | 5s | \<b\>\| \[x\](y) | Difference |")
-            && text.contains("#### Differences"),
+            && text.contains("\n### Differences"),
         "{text}"
     );
     assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
@@ -692,7 +692,10 @@ fn a_variant_with_a_lower_bound_in_one_run_has_only_a_bound_in_every_view() {
     slowest.at_least = slowest.value.take();
     let found = compare(&variants, Options::default());
 
-    for view in [screen::render(&found, false), text::render(&found, false)] {
+    for view in [
+        summary::screen(&found, false),
+        summary::details(&found, false),
+    ] {
         assert!(view.contains("at least 5.00 s"), "{view}");
     }
     let table = csv::compare_csv(&found).unwrap();

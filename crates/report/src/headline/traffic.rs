@@ -1,15 +1,15 @@
 //! The rows of the headline that show throughput and latency. Each row covers one window.
 
-use super::HeadlineRow;
+use crate::document::{LabelledRow, Phrase};
 use chaos_analysis::Findings;
 use chaos_analysis::findings::Quantiles;
-use chaos_analysis::load_test::model::{Backlog, Drained, LoadTest};
+use chaos_analysis::load_test::model::{Backlog, LoadTest};
 use chaos_analysis::metrics::traffic::{Traffic, WindowTraffic};
 use chaos_common::digits::{bytes, counted, grouped, span_us};
 
 use chaos_recording::run::UNOPTIMISED;
 
-pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
+pub(super) fn rows(findings: &Findings) -> [Option<LabelledRow>; 2] {
     // An application that only reads has no throughput.
     if findings.totals.due == 0 {
         return [None, None];
@@ -33,9 +33,10 @@ pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
         return [
             row(
                 "Throughput",
-                [rate(baseline, &format!("{source} {name}")), tails(baseline)],
+                rate(baseline, &format!("{source} {name}")),
+                tails(baseline),
             ),
-            row("With faults", [rate(after, source), tails(after)]),
+            row("With faults", rate(after, source), tails(after)),
         ];
     }
     let (window, name) = if baseline.seconds.is_some() {
@@ -48,21 +49,16 @@ pub(super) fn rows(findings: &Findings) -> [Option<HeadlineRow>; 2] {
     } else {
         ""
     };
-    let latencies = [
-        window.latency.map(distribution),
+    let mut latency = row(
+        "Latency",
+        window.latency.map(|times| distribution(times).into()),
         window.end_to_end.map(|times| tail("end-to-end ", times)),
-    ];
-    let latency = row("Latency", latencies).map(|row| HeadlineRow {
-        text: format!("{}{whose} {name}", row.text),
-        ..row
-    });
-    [
-        row(
-            "Throughput",
-            [rate(window, &format!("{source} {name}")), None],
-        ),
-        latency,
-    ]
+    );
+    if let Some(latency) = &mut latency {
+        latency.text += &format!("{whose} {name}");
+    }
+    let throughput = rate(window, &format!("{source} {name}"));
+    [row("Throughput", throughput, None), latency]
 }
 
 /// Leaves out the latencies that the generator's own delay can have changed. A warning says so.
@@ -75,82 +71,59 @@ fn without_late_times(mut window: WindowTraffic, findings: &Findings) -> WindowT
     window
 }
 
-pub(crate) fn unoptimised() -> HeadlineRow {
-    HeadlineRow {
-        label: "Build",
-        text: UNOPTIMISED.to_owned(),
-        is_alarming: false,
-    }
+pub(crate) fn unoptimised() -> LabelledRow {
+    LabelledRow::new("Build", UNOPTIMISED.to_owned())
 }
 
 /// `None` if no clause is known.
-fn row(label: &'static str, clauses: [Option<String>; 2]) -> Option<HeadlineRow> {
-    let text = clauses
-        .into_iter()
-        .flatten()
-        .reduce(|first, second| format!("{first}; {second}"))?;
-    Some(HeadlineRow {
-        label,
-        text,
-        is_alarming: false,
-    })
+fn row(label: &'static str, first: Option<Phrase>, second: Option<String>) -> Option<LabelledRow> {
+    let text = match (first, second) {
+        (Some(first), Some(second)) => first + "; " + &second,
+        (Some(first), None) => first,
+        (None, second) => second?.into(),
+    };
+    Some(LabelledRow::new(label, text))
 }
 
-fn rate(window: &WindowTraffic, suffix: &str) -> Option<String> {
+fn rate(window: &WindowTraffic, suffix: &str) -> Option<Phrase> {
     Some(per_second(window.records_per_second?, window.bytes_per_second) + suffix)
 }
 
-pub(crate) fn per_second(records: f64, bytes_per_second: Option<u64>) -> String {
-    let mut text = if records < 10.0 {
-        format!("{records:.1} records/s")
+pub(crate) fn per_second(records: f64, bytes_per_second: Option<u64>) -> Phrase {
+    let figure = if records < 10.0 {
+        format!("{records:.1}")
     } else {
-        format!("{} records/s", grouped(records.round() as u64))
+        grouped(records.round() as u64)
     };
+    let mut text = Phrase::figure(figure) + " records/s";
     text.extend(bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
     text
 }
 
-pub(super) fn lost_brokers(test: &LoadTest) -> Option<HeadlineRow> {
-    Some(HeadlineRow {
-        label: "Brokers",
-        text: test.describe_lost_brokers()?,
-        is_alarming: true,
-    })
+pub(super) fn lost_brokers(test: &LoadTest) -> Option<LabelledRow> {
+    Some(LabelledRow::new("Brokers", test.describe_lost_brokers()?).alarming_if(true))
 }
 
-pub(crate) fn backlog(backlog: &Backlog) -> HeadlineRow {
-    let mut text = match (backlog.records, backlog.drained) {
-        (None, _) => {
-            "the topics never held the backlog; lengthen the run, or raise the rate".to_owned()
-        }
-        (Some(records), None) => format!(
-            "{} records; `{}` had not caught up by the end",
-            grouped(records),
-            backlog.consumer
+pub(crate) fn backlog(backlog: &Backlog) -> LabelledRow {
+    let mut text = match backlog.records {
+        Some(records) => Phrase::figure(grouped(records)) + " records",
+        None => Phrase::from(
+            "the topics never held the backlog; lengthen the run, or raise the rate".to_owned(),
         ),
-        (
-            Some(records),
-            Some(Drained {
-                duration_us: ..=0, ..
-            }),
-        ) => format!("{} records", grouped(records)),
-        (
-            Some(records),
-            Some(Drained {
-                duration_us,
-                records: read,
-                bytes,
-            }),
-        ) => {
-            let seconds = duration_us as f64 / 1e6;
-            let rate = per_second(read as f64 / seconds, Some((bytes as f64 / seconds) as u64));
-            format!(
-                "{} records drained in {} at {rate}",
-                grouped(records),
-                span_us(duration_us.unsigned_abs())
-            )
-        }
     };
+    match (backlog.records, backlog.drained) {
+        (Some(_), None) => {
+            text += &format!("; `{}` had not caught up by the end", backlog.consumer);
+        }
+        (Some(_), Some(drained)) if drained.duration_us > 0 => {
+            let seconds = drained.duration_us as f64 / 1e6;
+            let bytes_per_second = (drained.bytes as f64 / seconds) as u64;
+            let rate = per_second(drained.records as f64 / seconds, Some(bytes_per_second));
+            let time = span_us(drained.duration_us.unsigned_abs());
+            text += &format!(" drained in {time} at {rate}");
+        }
+        _ => {}
+    }
     for (effect, when) in [
         (backlog.producers_before, "; producers before: "),
         (backlog.producers_during, "; meanwhile: "),
@@ -164,11 +137,7 @@ pub(crate) fn backlog(backlog: &Backlog) -> HeadlineRow {
                 .map(|times| tail(", ", times)),
         );
     }
-    HeadlineRow {
-        label: "Backlog",
-        text,
-        is_alarming: backlog.drained.is_none(),
-    }
+    LabelledRow::new("Backlog", text).alarming_if(backlog.drained.is_none())
 }
 
 fn distribution(times: Quantiles) -> String {

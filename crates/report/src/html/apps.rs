@@ -7,7 +7,7 @@ use super::inline_code::with_code;
 use super::sections::Input;
 use super::table::{more, truncated};
 use super::time_chart::{Line, Unit, time_chart};
-use crate::headline::HeadlineRow;
+use crate::document::{Emphasis, LabelledRow};
 use chaos_analysis::Findings;
 use chaos_analysis::apps::model::{App, OffsetSample};
 use chaos_app_tracker::processes::Sample;
@@ -44,12 +44,14 @@ pub(crate) fn overview(
     }
 }
 
-fn list<'a>(rows: impl IntoIterator<Item = &'a HeadlineRow>) -> Markup {
+fn list<'a>(rows: impl IntoIterator<Item = &'a LabelledRow>) -> Markup {
     html! {
         dl class="application" {
             @for row in rows {
                 dt { (row.label) }
-                dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) }
+                dd class=[(row.emphasis == Emphasis::Alarming).then_some("alarming")] {
+                    (with_code(&row.text.to_string()))
+                }
             }
         }
     }

@@ -2,6 +2,10 @@
 
 use maud::{Markup, html};
 
+use super::table::{more, truncated};
+
+const ITEMS_MAX: usize = 200;
+
 /// Renders a sentence. Names are text between backticks, and partitions such as `orders/0`.
 pub(crate) fn with_code(text: &str) -> Markup {
     let count = text.matches('`').count();
@@ -79,10 +83,14 @@ fn partition(text: &str) -> Option<(usize, usize)> {
     None
 }
 
-pub(crate) fn list(class: &str, items: &[String]) -> Markup {
+/// `what` is the class of the list, and says what it has, such as `warnings`.
+pub(crate) fn list(what: &str, items: &[String]) -> Markup {
     html! {
         @if !items.is_empty() {
-            ul class=(class) { @for item in items { li { (with_code(item)) } } }
+            ul class=(what) {
+                @for item in items.iter().take(ITEMS_MAX) { li { (with_code(&truncated(item))) } }
+            }
+            (more(items.len().saturating_sub(ITEMS_MAX), what))
         }
     }
 }

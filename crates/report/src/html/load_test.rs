@@ -121,12 +121,10 @@ pub(crate) fn charts(runs: &[Named<'_>]) -> Markup {
     }
 }
 
-pub(crate) fn limit(limit: Option<&Limit>) -> Markup {
+pub(crate) fn limit(limit: &Limit) -> Markup {
     html! {
-        @if let Some(limit) = limit {
-            p { strong { "Limit: " } (with_code(&limit.sentence())) "." }
-            @if let Some(advice) = &limit.advice { (advice_card(advice)) }
-        }
+        p { strong { "Limit: " } (with_code(&limit.sentence())) "." }
+        @if let Some(advice) = &limit.advice { (advice_card(advice)) }
     }
 }
 
@@ -163,7 +161,7 @@ pub(crate) fn section(test: Option<&LoadTest>) -> Markup {
     ];
     let runs = [(String::new(), &test.curves)];
     html! {
-        (limit(test.limit.as_ref()))
+        @if let Some(found) = &test.limit { (limit(found)) }
         (time_chart("Throughput over time", Unit::Count, "run.json", &rates))
         (time_chart("p99 latency over time", Unit::Milliseconds, "run.json", &times))
         div class="line-charts" {

@@ -1,7 +1,7 @@
 //! `report.html`: a run as one self-contained page with text, tables and charts.
 //!
 //! ```text
-//! RunStarted, Findings, SeriesFinding, ErrorLedger -> sections (static HTML) \
+//! RunStarted, Findings, SeriesFinding, ErrorLedger -> sections (a Document)  \
 //!                                                  -> data (JSON)             > frame -> the page
 //!                             assets (CSS, JavaScript, embedded) -----------> /
 //! ```
@@ -29,7 +29,6 @@ pub(super) mod plot;
 pub(super) mod problems;
 pub(super) mod sections;
 pub(super) mod steps;
-pub(crate) mod summary;
 pub(crate) mod table;
 mod time_chart;
 
@@ -37,9 +36,12 @@ mod time_chart;
 pub(super) mod tests;
 
 use self::assets::RUN_SCRIPTS;
-use self::frame::{HtmlPage, document};
-use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
+use self::frame::Frame;
+use self::sections::{FIRST_COLLAPSED, Input};
+use crate::document::{Document, Head};
 use crate::headline::Headline;
+use crate::problem::{WIDTH, with_verification};
+use crate::text;
 use chaos_analysis::Findings;
 use chaos_analysis::series::charts::SeriesFinding;
 use chaos_recording::error_sums::ErrorLedger;
@@ -65,21 +67,31 @@ pub(crate) struct Content<'a> {
 pub(crate) fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
     let rows = findings.incident_rows();
+    let problems = with_verification(
+        findings.problems.clone(),
+        findings.repetition.as_ref(),
+        None,
+    );
     let input = Input {
         content,
-        problems: &findings.problems,
+        problems: &problems,
         headline: &Headline::of(findings),
         incidents: &rows,
     };
-    let page = HtmlPage {
+    let document = Document {
+        head: Head {
+            about: vec![text::head::about(run)],
+            ..input.headline.head(&run.plan, findings)
+        },
+        sections: sections::chapters(input),
+        width: WIDTH,
+    };
+    Ok(document.page(&Frame {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
-        header: head::header(input),
-        sections: sections::chapters(&CHAPTERS[..FIRST_COLLAPSED], input),
-        collapsed: sections::chapters(&CHAPTERS[FIRST_COLLAPSED..], input),
+        open_sections: FIRST_COLLAPSED,
         footer: head::footer(run),
         data: &data::json(content)?,
         scripts: RUN_SCRIPTS,
-    };
-    Ok(document(page))
+    }))
 }

@@ -5,11 +5,10 @@ use maud::{Markup, html};
 
 use super::bars::{Bar, bars};
 use super::chart::placeholder;
-use super::inline_code::with_code;
 use super::sections::Input;
-use super::table::{table, truncated};
+use super::table::table;
 use super::{Content, incidents, problems};
-use crate::headline::HeadlineRow;
+use crate::document::Block;
 use crate::text::table::Titled;
 use crate::text::{apps, by_setting};
 use chaos_analysis::Findings;
@@ -21,28 +20,26 @@ pub(crate) fn section(
         incidents,
         ..
     }: Input<'_>,
-) -> Markup {
+) -> Vec<Block> {
     let findings = content.findings;
-    let has_answer = by_setting::answer(findings).is_some();
-    html! {
-        @if has_answer { (settings(findings)) }
-        (problems::first(input))
-        @if !has_answer { (settings(findings)) }
-        (
-            table(
-                &Titled::new("Applications", apps::overview(findings)),
-                Some("table-applications")
-            )
-        )
-        @if !headline.rows.is_empty() {
-            dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } }
-        }
+    let mut blocks = Vec::from_iter(problems::first(input));
+    let settings = Block::Figure(settings(findings));
+    if by_setting::answer(findings).is_some() {
+        blocks.insert(0, settings);
+    } else {
+        blocks.push(settings);
+    }
+    let applications = Titled::new("Applications", apps::overview(findings));
+    blocks.push(Block::Table(applications, Some("table-applications")));
+    blocks.push(Block::Rows(headline.figures()));
+    blocks.push(Block::Figure(html! {
         @if has_load(content) && !problems::has_timeline(input) {
             (placeholder("records", "Timeline", "seconds.csv"))
         }
         (incidents::overview(incidents))
         @if incidents.is_empty() && !problems::has_latency(input) { (latency(content)) }
-    }
+    }));
+    blocks
 }
 
 pub(crate) fn has_load(content: Content<'_>) -> bool {
@@ -80,30 +77,6 @@ pub(super) fn latency(content: Content<'_>) -> Markup {
     html! {
         @if !content.series.percentiles.is_empty() {
             (placeholder("latency", "Latency over time", "seconds.csv"))
-        }
-    }
-}
-
-/// A leading number is set in large type. Each clause is one box, so that lines break between
-/// clauses and a number stays with its unit.
-pub(crate) fn key_number(row: &HeadlineRow) -> Markup {
-    let text = truncated(&row.text);
-    let leading = text
-        .split_once(' ')
-        .filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
-    let rest = leading.map_or(text.as_str(), |(_, rest)| rest);
-    let mut clauses = rest
-        .split_inclusive(", ")
-        .flat_map(|part| part.split_inclusive("; "));
-    let first = clauses.next().unwrap_or_default();
-    html! {
-        div class=[row.is_alarming.then_some("alarming")] {
-            dt { (row.label) }
-            dd {
-                @if let Some((number, _)) = leading { strong { (number) } " " }
-                (with_code(first))
-                @for clause in clauses { span { (with_code(clause.trim_end())) } " " }
-            }
         }
     }
 }

@@ -7,10 +7,8 @@ use super::inline_code::{command, with_code};
 use super::sections::Input;
 use super::table::more;
 use super::{apps, overview};
-use crate::problem::{
-    Detail, cause_sentence, instruction, shown_observations, timed_command, worst,
-};
-use crate::text::by_setting;
+use crate::document::{Block, ProblemBlock};
+use crate::problem::{Detail, cause_sentence, instruction, shown_observations, timed_command};
 use chaos_analysis::apps::model::App;
 use chaos_analysis::explanation::model::Advice;
 use chaos_analysis::findings::ExpectationFinding;
@@ -50,13 +48,8 @@ pub(super) fn has_latency(input: Input<'_>) -> bool {
         && expectations.any(ExpectationFinding::is_unmet_latency)
 }
 
-/// The header of the page has its effect, unless it sums up several problems or has an answer.
-pub(super) fn first(input: Input<'_>) -> Markup {
-    let Some((problem, (_, is_in_header))) =
-        input.problems.first().zip(worst(input.content.findings))
-    else {
-        return html! {};
-    };
+pub(super) fn first(input: Input<'_>) -> Option<Block> {
+    let problem = input.problems.first()?;
     let chart = match app_of(problem, input) {
         Some(app) => apps::progress(app),
         None if has_latency(input) => overview::latency(input.content),
@@ -66,8 +59,11 @@ pub(super) fn first(input: Input<'_>) -> Markup {
             }
         }
     };
-    let has_answer = by_setting::answer(input.content.findings).is_some();
-    block(problem, !is_in_header || has_answer, &chart)
+    Some(Block::from(ProblemBlock {
+        is_stated: input.headline.states_first_problem,
+        chart,
+        ..ProblemBlock::new(problem.clone())
+    }))
 }
 
 pub(crate) fn others(input: Input<'_>) -> Markup {

@@ -6,14 +6,12 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 
 use super::chart::placeholder;
-use super::inline_code::with_code;
-use super::table::{more, table, truncated};
-use super::{Content, frame, overview};
+use super::table::{more, table};
+use super::{Content, overview};
+use crate::document::{self, Block};
 use crate::headline::Headline;
 use crate::sections::{SECTIONS, Section};
-use crate::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::text::table::{Table, Titled};
-use chaos_analysis::Findings;
 use chaos_analysis::incident::model::IncidentRow;
 use chaos_analysis::problems::Problem;
 use chaos_common::digits::{grouped, moment_ms};
@@ -58,38 +56,25 @@ pub(crate) struct Input<'a> {
     pub(crate) incidents: &'a [IncidentRow<'a>],
 }
 
-pub(super) fn chapters(
-    chapters: &[(&'static str, &'static str)],
-    input: Input<'_>,
-) -> Vec<frame::HtmlSection> {
-    let body = |id| {
-        html! {
-            @for section in SECTIONS.iter().filter(
-                |section| section.chapter() == Some(id)
-            ) { (markup(section, input)) }
-        }
+pub(super) fn chapters(input: Input<'_>) -> Vec<document::Section> {
+    let chapter = |(id, title)| {
+        let sections = SECTIONS
+            .iter()
+            .filter(|section| section.chapter() == Some(id));
+        let blocks = sections.flat_map(|section| blocks(section, input));
+        document::Section::new(id, title, blocks.collect())
     };
-    chapters
-        .iter()
-        .map(|&(id, title)| (id, title, body(id)))
-        .collect()
+    CHAPTERS.into_iter().map(chapter).collect()
 }
 
-fn markup(section: &Section, input @ Input { content, .. }: Input<'_>) -> Markup {
+fn blocks(section: &Section, input @ Input { content, .. }: Input<'_>) -> Vec<Block> {
     match section {
-        Section::Table(_, id, build) => table(&build(content.findings), Some(id)),
-        Section::Tables(_, build) => {
-            html! {
-                @for (id, titled) in build(content.findings) {
-                    (table(&titled, Some(id)))
-                }
-            }
+        Section::Page(_, build) => build(input),
+        Section::Html(_, render) => vec![Block::Figure(render(input))],
+        Section::Chart(_, name, caption, file, has_data) if has_data(content) => {
+            vec![Block::Figure(placeholder(name, caption, file))]
         }
-        Section::Html(_, render) => render(input),
-        Section::Chart(_, name, caption, file, has_data) => {
-            html! { @if has_data(content) { (placeholder(name, caption, file)) } }
-        }
-        Section::Text(_) => Markup::default(),
+        _ => section.common_blocks(content.findings),
     }
 }
 
@@ -168,27 +153,5 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
     html! {
         (table(&Titled::new("Record and batch errors", rows), Some("table-errors")))
         (more(omitted, "errors with lower counts"))
-    }
-}
-
-pub(crate) fn probes(findings: &Findings) -> Markup {
-    let probe_lines = |found| {
-        probe_costs(found)
-            .into_iter()
-            .chain(fast_poll_timeouts(found))
-            .collect()
-    };
-    lines(
-        "Probes",
-        &findings.probes.as_ref().map_or_else(Vec::new, probe_lines),
-    )
-}
-
-pub(crate) fn lines(title: &str, lines: &[String]) -> Markup {
-    html! {
-        @if !lines.is_empty() {
-            h3 { (title) }
-            ul class="lines" { @for line in lines { li { (with_code(&truncated(line))) } } }
-        }
     }
 }

@@ -7,60 +7,53 @@ use maud::{Markup, html};
 
 use super::diagram::diagram;
 use super::{Problems, command, coverage, headline, repeats, trial_folder};
-use crate::document::{Block, Document, ListKind, Section, Statement};
+use crate::document::{Block, Document, Emphasis, Head, Name, ProblemBlock, Section, Statement};
 use crate::html::inline_code::list;
+use crate::text::table::WIDTH;
 use chaos_common::digits::{capitalize, counted};
 use chaos_common::ordering::CollectTree;
 use chaos_hunt::{FaultCoverage, FaultResult, Finding, Summary};
 
 pub fn document(summary: &Summary, problems: &Problems, folder: &Path) -> Document {
-    let reasons = summary.reasons.iter();
-    let mut overview = Vec::from_iter(reasons.map(|reason| Block::Paragraph(capitalize(reason))));
+    let reasons = summary.reasons.iter().map(|reason| capitalize(reason));
+    let mut overview = vec![Block::Paragraphs(Emphasis::Plain, reasons.collect())];
     for (found, number) in summary.findings.iter().zip(1..) {
         let verdict = found.verdict.word();
         let heading = format!("{number}. {verdict}: {}", found.description);
-        overview.push(Block::Heading(heading));
-        overview.extend(finding(found, problems, folder));
+        overview.push(Block::Headed(heading, finding(found, problems, folder)));
     }
     for found in &summary.unconfirmed {
-        overview.push(Block::Heading(format!(
-            "Unconfirmed: {}",
-            found.description
-        )));
-        overview.extend(finding(found, problems, folder));
+        let heading = format!("Unconfirmed: {}", found.description);
+        overview.push(Block::Headed(heading, finding(found, problems, folder)));
     }
     overview.push(Block::Figure(map(&summary.coverage)));
     let remarks = summary.remarks.iter();
     let notes = remarks.map(|note| format!("The application {note}."));
     Document {
-        name: "Hunt",
-        verdict: summary.verdict,
-        statement: Some(Statement::Answer(headline(summary))),
-        qualifier: None,
-        about: format!("{}. Seed {}.", coverage(summary), summary.seed),
+        head: Head {
+            verdict: Some(summary.verdict),
+            statement: Some(Statement::Answer(headline(summary))),
+            about: vec![format!("{}. Seed {}.", coverage(summary), summary.seed)],
+            ..Head::new(Name::Kind("Hunt"))
+        },
         sections: vec![
             Section::new("overview", "Overview", overview),
-            Section::list(
-                "warnings",
-                "Warnings",
-                ListKind::Warnings,
-                summary.warnings.clone(),
-            ),
-            Section::list("notes", "Notes", ListKind::Plain, notes.collect()),
+            Section::warnings(summary.warnings.clone()),
+            Section::list("notes", "Notes", notes.collect()),
             Section::list(
                 "not-judged",
                 "Not judged from the wire",
-                ListKind::Plain,
                 summary.not_judged.clone(),
             ),
         ],
+        width: WIDTH,
     }
 }
 
-fn finding(finding: &Finding, problems: &Problems, folder: &Path) -> [Block; 4] {
+fn finding(finding: &Finding, problems: &Problems, folder: &Path) -> Vec<Block> {
     let problem = match problems.of(finding) {
-        Some(problem) => Block::Problem(Box::new(problem.clone()), Markup::default()),
-        None => Block::Paragraph(format!("{}.", finding.detail)),
+        Some(problem) => ProblemBlock::new(problem.clone()).into(),
+        None => Block::paragraph(Emphasis::Plain, format!("{}.", finding.detail)),
     };
     let mut repeats = repeats(finding);
     if !finding.also.is_empty() {
@@ -86,9 +79,9 @@ fn finding(finding: &Finding, problems: &Problems, folder: &Path) -> [Block; 4] 
             }
         }
     };
-    [
+    vec![
         problem,
-        Block::Paragraph(repeats),
+        Block::paragraph(Emphasis::Plain, repeats),
         Block::Command(command(finding, folder)),
         Block::Figure(evidence),
     ]

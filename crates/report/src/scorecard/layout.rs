@@ -7,9 +7,10 @@ use maud::{Markup, html};
 
 use super::Scorecard;
 use super::tables::LEGEND;
-use crate::document::{Block, Document, ListKind, Section, Statement};
+use crate::document::{Block, Document, Emphasis, Head, Name, ProblemBlock, Section, Statement};
 use crate::html::bars::{Bar, bars};
-use crate::problem::with_verification;
+use crate::problem::{ANY_FOLDER, with_verification};
+use crate::text::table::WIDTH;
 use chaos_analysis::findings::Verdict;
 use chaos_analysis::incident::Repetition;
 use chaos_common::digits::joined;
@@ -19,27 +20,25 @@ use chaos_common::ordering::Order;
 pub const PLAN: &str = "suite.toml";
 
 impl Scorecard {
-    /// With the suite's `folder`, a fix has the commands that verify it. Files that get published
-    /// have no paths.
+    /// The commands that verify a fix name the suite's `folder`. Files that get published have no
+    /// paths.
     pub fn document(&self, folder: Option<&Path>) -> Document {
-        let mut problems = self.blocks();
-        if let Some(folder) = folder {
-            let repetition = Repetition::of_suite(&folder.join(PLAN));
-            problems = with_verification(problems, Some(&repetition), folder);
-        }
+        let plan = folder.unwrap_or(Path::new(ANY_FOLDER)).join(PLAN);
+        let problems = with_verification(self.blocks(), Some(&Repetition::of_suite(&plan)), folder);
+        let worst = self.worst();
         let mut overview = Vec::new();
         for problem in problems {
-            let chart = if overview.is_empty() {
-                self.outage_bars(problem.clients.first())
-            } else {
-                Markup::default()
-            };
-            overview.push(Block::Problem(Box::new(problem), chart));
+            let mut block = ProblemBlock::new(problem);
+            if overview.is_empty() {
+                block.is_stated = worst.as_ref() == Some(&block.problem.effect);
+                block.chart = self.outage_bars(block.problem.clients.first());
+            }
+            overview.push(block.into());
         }
         if overview.is_empty() {
             overview.push(Block::Figure(self.outage_bars(None)));
         }
-        overview.push(Block::Table(self.outages()));
+        overview.push(Block::Table(self.outages(), None));
 
         let mut legend = Vec::new();
         if !self.apps.is_empty() {
@@ -54,25 +53,28 @@ impl Scorecard {
                 }
             }
         };
+        let totals = Block::Table(self.totals(), None);
         Document {
-            name: "Scorecard",
-            verdict: self.verdict,
-            statement: self.worst().map(Statement::Worst),
-            qualifier: self.unchecked_losses(),
-            about: self.subtitle(),
+            head: Head {
+                name: Name::Kind("Scorecard"),
+                verdict: Some(self.verdict),
+                statement: worst.map(Statement::Worst),
+                qualifier: self.unchecked_losses(),
+                about: vec![self.subtitle()],
+            },
             sections: vec![
                 Section::new("overview", "Overview", overview),
-                Section::new("totals", "Totals", vec![Block::Table(self.totals())]),
-                Section::list("findings", "Findings", ListKind::Plain, self.findings()),
-                Section::list(
-                    "warnings",
-                    "Warnings",
-                    ListKind::Warnings,
-                    self.all_warnings(),
+                Section::new("totals", "Totals", vec![totals]),
+                Section::list("findings", "Findings", self.findings()),
+                Section::warnings(self.all_warnings()),
+                Section::new(
+                    "legend",
+                    "Legend",
+                    vec![Block::List(Emphasis::Faint, legend)],
                 ),
-                Section::list("legend", "Legend", ListKind::Legend, legend),
-                Section::new("runs", "Runs", vec![Block::Figure(runs)]),
+                Section::figure("runs", "Runs", runs),
             ],
+            width: WIDTH,
         }
     }
 

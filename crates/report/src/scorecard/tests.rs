@@ -637,13 +637,7 @@ fn the_published_page_matches_its_data() {
         std::fs::read_to_string(path("../../examples/scorecard-introduction.md")).unwrap();
     super::generated::assert_current(
         &path("README.md"),
-        &(introduction
-            + scorecard
-                .document(None)
-                .markdown()
-                .split_once('\n')
-                .unwrap()
-                .1),
+        &format!("{introduction}\n{}", scorecard.document(None).markdown()),
     );
 }
 

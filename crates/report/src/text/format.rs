@@ -50,10 +50,11 @@ pub fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
     )
 }
 
-/// An item of a list, with its text wrapped at `width`.
-pub(crate) fn bullet(indent: &str, text: &str, width: usize) -> Vec<String> {
-    let label = format!("{indent}- ");
-    wrapped_after(&label, text, label.len() + width)
+/// For a first line of which `taken` columns are in use. It keeps half the width behind a long name.
+pub(crate) fn wrapped_behind(taken: usize, text: &str, width: usize) -> Vec<String> {
+    let indent = " ".repeat(taken.min(width / 2));
+    let lines = wrap(text, options(width).initial_indent(&indent)).into_iter();
+    lines.map(|line| line.trim_start().to_owned()).collect()
 }
 
 #[cfg(test)]
@@ -79,9 +80,10 @@ mod tests {
             wrapped_after("Next: ", "one two three", 13),
             ["Next: one two", "      three"]
         );
-        assert_eq!(
-            bullet("  ", "overlong one two", 7),
-            ["  - overlong", "    one two"]
-        );
+    }
+
+    #[test]
+    fn only_the_first_line_leaves_room_for_what_precedes_it() {
+        assert_eq!(wrapped_behind(4, "one two three", 9), ["one", "two three"]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::head::or_dash;
-use super::table::{Table, Titled};
+use super::table::{Cell, Row, Table, Titled};
 use chaos_analysis::Findings;
 use chaos_analysis::Spread;
 use chaos_analysis::consumers::error_name;
@@ -62,13 +62,16 @@ pub(crate) fn records(findings: &Findings) -> Titled {
         ]);
         table.row(row);
         if group.warmup_totals != Totals::default() {
-            let mut row = vec![
-                "  of these in warm-up".to_owned(),
-                String::new(),
-                String::new(),
-            ];
-            row.extend(counts(&group.warmup_totals));
-            table.row(row);
+            let part = Cell {
+                depth: 1,
+                ..Cell::from("of these in warm-up".to_owned())
+            };
+            let mut cells = vec![part, Cell::default(), Cell::default()];
+            cells.extend(counts(&group.warmup_totals).into_iter().map(Cell::from));
+            table.push(Row {
+                cells,
+                ..Row::default()
+            });
         }
     }
     Titled::new("Records", table)

@@ -1,39 +1,46 @@
 //! A run's identity, expectations and warnings.
 
-use super::TextPage;
-use super::table::{Table, Titled};
+use super::table::{Cell, Row, Table, Titled, Tone};
+use crate::document::{Block, Emphasis};
 use crate::html::head::to_the_second;
 use chaos_analysis::Findings;
 use chaos_recording::event::RunStarted;
 
-pub(super) fn identity(page: &mut TextPage, run: Option<&RunStarted>) {
-    if let Some(run) = run {
-        let kafka = run
-            .cluster()
-            .map_or_else(String::new, |cluster| format!(", {cluster}"));
-        let at = to_the_second(&run.steady_at);
-        page.lines.push(page.style.faint(&format!(
-            "{}, seed {}{kafka}, baseline from {at} UTC",
-            run.plan_path, run.seed
-        )));
-    }
+pub(super) fn identity(run: &RunStarted) -> Block {
+    Block::paragraph(Emphasis::Faint, about(run))
 }
 
-pub(crate) fn expectations(page: &mut TextPage, findings: &Findings) {
-    let mut table = Table::new(&["<", "<expected", "<measured"]);
+/// `plans/x.toml, seed 7, Kafka 4.3.0, baseline from 2026-11-29 10:00:02 UTC`.
+pub(crate) fn about(run: &RunStarted) -> String {
+    let cluster = run
+        .cluster()
+        .unwrap_or_else(|| "Kafka (version unknown)".to_owned());
+    format!(
+        "{}, seed {}, {cluster}, baseline from {} UTC",
+        run.plan_path,
+        run.seed,
+        to_the_second(&run.steady_at)
+    )
+}
+
+pub(crate) fn expectations(findings: &Findings) -> Titled {
+    let mut table = Table::new(&["<expected", "<outcome", "<measured"]);
     for expectation in &findings.expectations {
-        let met = match expectation.met {
-            Some(true) => "met",
-            Some(false) => "NOT MET",
-            None => "unknown",
+        let outcome = match expectation.met {
+            Some(true) => Cell::with_tone("met", Tone::Good),
+            Some(false) => Cell::with_tone("NOT MET", Tone::Bad),
+            None => Cell::with_tone("unknown", Tone::Unknown),
         };
-        table.row([
-            met.to_owned(),
-            expectation.text.clone(),
-            expectation.value_in_words.clone(),
-        ]);
+        table.push(Row {
+            cells: vec![
+                expectation.text.clone().into(),
+                outcome,
+                expectation.value_in_words.clone().into(),
+            ],
+            ..Row::default()
+        });
     }
-    page.table(&Titled::new("Expectations", table));
+    Titled::new("Expectations", table)
 }
 
 /// The run's warnings, then those of its groups.

@@ -4,10 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::TextPage;
-use super::format::{bullet, wrapped};
 use super::steps::step_label;
-use super::table::{Table, WIDTH};
+use super::table::{Table, Titled};
+use crate::document::{Block, Emphasis};
 use chaos_analysis::Findings;
 use chaos_analysis::layers::results::{
     LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall,
@@ -26,25 +25,19 @@ const BAR_WIDTH: i64 = 34;
 /// Nodes that show the change within this time of the first share a row.
 const MERGE_WITHIN_MS: i64 = 100;
 
-pub(crate) fn layers(page: &mut TextPage, findings: &Findings) {
-    let mut lines: Vec<String> = most_delayed(findings, SHOWN_MAX)
-        .into_iter()
-        .flat_map(|layers| step(page, findings, layers))
-        .collect();
+pub(crate) fn layers(findings: &Findings) -> Block {
+    let shown = most_delayed(findings, SHOWN_MAX);
+    let mut blocks = Vec::from_iter(shown.iter().map(|layers| step(findings, layers)));
+    let mut notes = Vec::new();
     if findings.layers.len() > SHOWN_MAX {
         let more = findings.layers.len() - SHOWN_MAX;
-        lines.push(
-            page.style
-                .faint(&format!("  {more} more steps are in run.json")),
-        );
+        notes.push(format!("{more} more steps are in run.json"));
     }
-    if lines.iter().any(|line| line.contains('~')) {
-        lines.push(
-            page.style
-                .faint("  =: waiting; ~: the change occurred between two probes"),
-        );
+    if shown.iter().any(|layers| layers.waterfall.is_some()) {
+        notes.push("=: waiting; ~: the change occurred between two probes".to_owned());
     }
-    page.section("Layers, from the fault to the first ack", lines);
+    blocks.push(Block::Paragraphs(Emphasis::Faint, notes));
+    Block::Headed("Layers, from the fault to the first ack".to_owned(), blocks)
 }
 
 /// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
@@ -70,44 +63,26 @@ pub(crate) fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFindi
         .collect()
 }
 
-fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<String> {
-    let style = page.style;
-    let title = wrapped(&title(findings, layers), WIDTH - 4);
-    let indent = |at: usize| if at == 0 { "  " } else { "    " };
-    let mut lines: Vec<String> = title
-        .iter()
-        .enumerate()
-        .map(|(at, line)| format!("{}{}", indent(at), style.heading(line)))
-        .collect();
-    let delay_text = delay_text(layers);
-    let is_stuck = layers
-        .bottleneck
-        .as_ref()
-        .is_some_and(|delay| delay.is_stuck);
-    lines.extend(wrapped(&delay_text, WIDTH - 4).iter().map(|line| {
-        let line = format!("    {line}");
-        if is_stuck { style.bad(&line) } else { line }
-    }));
+fn step(findings: &Findings, layers: &LayerFinding) -> Block {
+    let emphasis = match &layers.bottleneck {
+        Some(delay) if delay.is_stuck => Emphasis::Alarming,
+        _ => Emphasis::Plain,
+    };
+    let mut blocks = vec![Block::paragraph(emphasis, delay_text(layers))];
+    let mut remarks = Vec::new();
     if let Some(waterfall) = &layers.waterfall {
-        lines.extend(
-            rows(layers, waterfall)
-                .lines(style)
-                .into_iter()
-                .map(|line| format!("  {line}")),
+        let table = Titled::new("Layers", rows(layers, waterfall));
+        blocks.push(Block::UntitledTable(table, None));
+        let stages = waterfall.stages.iter();
+        remarks.extend(
+            stages
+                .filter(|stage| stage.layer == Layer::ClientCache)
+                .map(caches),
         );
-        let of_clients = waterfall
-            .stages
-            .iter()
-            .filter(|stage| stage.layer == Layer::ClientCache);
-        lines.extend(of_clients.flat_map(|stage| bullet("    ", &caches(stage), WIDTH - 6)));
     }
-    lines.extend(
-        layers
-            .remarks
-            .iter()
-            .flat_map(|note| bullet("    ", note, WIDTH - 6)),
-    );
-    lines
+    remarks.extend(layers.remarks.iter().cloned());
+    blocks.push(Block::List(Emphasis::Plain, remarks));
+    Block::Headed(title(findings, layers), blocks)
 }
 
 pub(crate) fn delay_text(layers: &LayerFinding) -> String {
@@ -373,23 +348,16 @@ fn layer_label(layer: Layer) -> String {
     layer.name().replace('_', " ")
 }
 
-pub(crate) fn probes(page: &mut TextPage, findings: &Findings) {
-    let Some(probes) = &findings.probes else {
-        return;
-    };
-    let mut lines: Vec<String> = probe_costs(probes)
-        .iter()
-        .map(|line| format!("  {line}"))
-        .collect();
-    lines.extend(fast_poll_timeouts(probes).flat_map(|what| bullet("  ", &what, WIDTH - 6)));
-    page.section("Probes", lines);
+pub(crate) fn probes(findings: &Findings) -> Block {
+    let mut lines = Vec::new();
+    if let Some(probes) = &findings.probes {
+        lines.extend([cpu(probes), requests(probes)]);
+        lines.extend(fast_poll_timeouts(probes));
+    }
+    Block::headed_list("Probes", lines)
 }
 
-pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
-    [cpu(probes), requests(probes)]
-}
-
-pub(crate) fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
+fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
     probes
         .gave_up
         .iter()

@@ -22,11 +22,10 @@ pub(crate) mod workers;
 
 use std::path::Path;
 
+use crate::document::Block;
 use crate::sections::{SECTIONS, Section};
 use chaos_analysis::Findings;
 use chaos_recording::event::RunStarted;
-use style::Style;
-use table::{Titled, push_section};
 
 /// Where a run's files are.
 #[derive(Clone, Copy, Debug)]
@@ -38,58 +37,15 @@ pub struct Place<'a> {
 }
 
 /// `run` is `None` if the run's first event is missing.
-pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, style: Style) -> Vec<String> {
-    let mut page = TextPage {
-        style,
-        lines: Vec::new(),
-    };
-    head::identity(&mut page, run);
+pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings) -> Vec<Block> {
+    let mut blocks = Vec::from_iter(run.map(head::identity));
     for section in SECTIONS {
         match section {
-            Section::Table(_, _, build) => page.table(&build(findings)),
-            Section::Tables(_, build) => {
-                for (_, table) in &build(findings) {
-                    page.table(table);
-                }
-            }
-            Section::Text(write) => write(&mut page, findings),
-            Section::Html(..) | Section::Chart(..) => {}
+            Section::Terminal(build) => blocks.push(build(findings)),
+            _ => blocks.extend(section.common_blocks(findings)),
         }
     }
-    page.lines
-}
-
-#[derive(Debug)]
-pub(crate) struct TextPage {
-    style: Style,
-    lines: Vec<String>,
-}
-
-impl TextPage {
-    /// A part with a heading; left out if it has no lines.
-    fn section(&mut self, title: &str, lines: Vec<String>) {
-        push_section(&mut self.lines, title, lines, self.style);
-    }
-
-    pub(super) fn list(&mut self, title: &str, items: &[String]) {
-        self.section(
-            title,
-            items.iter().map(|item| format!("  {item}")).collect(),
-        );
-    }
-
-    pub(super) fn table(&mut self, titled: &Titled) {
-        let mut lines = titled.table.lines(self.style);
-        if !lines.is_empty() {
-            lines.extend(
-                titled
-                    .notes
-                    .iter()
-                    .map(|note| self.style.faint(&format!("  {note}"))),
-            );
-        }
-        self.section(titled.title, lines);
-    }
+    blocks
 }
 
 #[cfg(test)]

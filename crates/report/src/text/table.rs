@@ -23,7 +23,7 @@ pub(crate) enum Align {
     Right,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Titled {
     pub(crate) title: &'static str,
     pub(crate) table: Table,
@@ -91,7 +91,7 @@ pub(crate) struct Row {
     pub(crate) id: Option<String>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Table {
     columns: Vec<(Cow<'static, str>, Align)>,
     rows: Vec<Row>,
@@ -166,29 +166,38 @@ impl Table {
 
     /// The table's lines, header first; empty if there are no rows.
     pub fn lines(&self, style: Style) -> Vec<String> {
+        self.indented_lines(INDENT.len(), style)
+    }
+
+    /// The number of its lines, if they are not indented.
+    pub(crate) fn height(&self) -> usize {
+        self.indented_lines(0, Style { colour: false }).len()
+    }
+
+    pub(crate) fn indented_lines(&self, indent: usize, style: Style) -> Vec<String> {
         if self.rows.is_empty() {
             return Vec::new();
         }
-        let widths = self.widths();
+        let widths = self.widths(indent);
         let titles: Vec<String> = self
             .columns
             .iter()
             .map(|(title, _)| title.clone().into_owned())
             .collect();
         let mut lines = Vec::from_iter(
-            self.row_lines(&titles, &widths)
+            self.row_lines(&titles, &widths, indent)
                 .iter()
                 .map(|line| style.faint(line)),
         );
         for row in &self.rows {
             let cells = Vec::from_iter(row.cells.iter().map(Cell::indented));
-            lines.extend(self.row_lines(&cells, &widths));
+            lines.extend(self.row_lines(&cells, &widths, indent));
         }
         lines
     }
 
     /// The width of each column; `None` for an empty column, which is omitted.
-    fn widths(&self) -> Vec<Option<usize>> {
+    fn widths(&self, indent: usize) -> Vec<Option<usize>> {
         let width = |(at, (title, _)): (usize, &(Cow<'static, str>, Align))| {
             let widest = self
                 .rows
@@ -206,7 +215,7 @@ impl Table {
                 .map(|width| width + GAP)
                 .sum::<usize>()
         };
-        while total(&widths) > self.width {
+        while (indent + total(&widths)).saturating_sub(GAP) > self.width {
             let left = widths
                 .iter_mut()
                 .zip(&self.columns)
@@ -219,7 +228,7 @@ impl Table {
         widths
     }
 
-    fn row_lines(&self, cells: &[String], widths: &[Option<usize>]) -> Vec<String> {
+    fn row_lines(&self, cells: &[String], widths: &[Option<usize>], indent: usize) -> Vec<String> {
         let mut columns = Vec::new();
         for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
             let Some(width) = *width else { continue };
@@ -237,15 +246,15 @@ impl Table {
             .unwrap_or(1);
         let mut lines = Vec::new();
         for number in 0..height {
-            let mut line = String::new();
+            let mut line = " ".repeat(indent);
             for (parts, width, align) in &columns {
                 let part = parts.get(number).map_or("", String::as_str);
                 let alignment = match align {
                     Align::Left => Alignment::Left,
                     Align::Right => Alignment::Right,
                 };
-                line += INDENT;
                 line += &pad_str(part, *width, alignment, None);
+                line += &" ".repeat(GAP);
             }
             lines.push(line.trim_end().to_owned());
         }

@@ -1,6 +1,8 @@
 //! The exact text report of synthetic runs.
 
+use super::style::Style;
 use super::*;
+use crate::document::{Document, Emphasis, Head, Name, Section};
 use chaos_analysis::Analysis;
 use chaos_common::ids::ProducerIndex;
 use chaos_recording::broker_second::Usage;
@@ -16,13 +18,15 @@ fn page(stream: &Sample) -> String {
 /// The sentences of `run.json`, and the tables.
 fn styled(stream: &Sample, style: Style) -> String {
     let analysis = Analysis::of_sample(stream);
-    let sentences = analysis
-        .findings()
-        .summary
-        .iter()
-        .flat_map(|sentence| format::wrapped(sentence, table::WIDTH));
-    Vec::from_iter(sentences.chain(details(analysis.run(), analysis.findings(), style))).join("\n")
-        + "\n"
+    let sentences = analysis.findings().summary.clone();
+    let mut blocks = vec![Block::Paragraphs(Emphasis::Plain, sentences)];
+    blocks.extend(details(analysis.run(), analysis.findings()));
+    let document = Document {
+        head: Head::new(Name::Plan("sample".to_owned())),
+        sections: vec![Section::new("details", "Details", blocks)],
+        width: table::WIDTH,
+    };
+    document.text(style.colour)
 }
 
 fn first_ack(producer: u32, ack_us: u64) -> Event {

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::VARIANTS_MAX;
 use super::variants::more_variants;
-use crate::compare::text::{aliases, is_shown, median_text, p_value, range, signed};
+use crate::compare::tables::{aliases, is_shown, median_text, p_value, range, signed};
 use crate::html::table::{ROWS_MAX, more, truncated};
 use chaos_analysis::compare::refresh::LONG_RUN_RATE;
 use chaos_analysis::compare::results::{

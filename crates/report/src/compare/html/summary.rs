@@ -4,10 +4,9 @@ use maud::{Markup, html};
 
 use super::{Content, VARIANTS_MAX};
 use crate::compare::overview::{Figure, Overview};
-use crate::compare::text::permutation_note;
+use crate::compare::tables::permutation_note;
+use crate::document::{Block, Emphasis, Head, Name, Statement};
 use crate::html::bars::{Bar, bars};
-use crate::html::head::{badge, warning_count};
-use crate::html::inline_code::with_code;
 use crate::html::table::{more, table, truncated};
 use crate::text::table::{Table, Titled};
 use chaos_analysis::compare::results::{Basis, ComparisonFindings, Drift, DriftFinding};
@@ -50,14 +49,12 @@ pub(super) fn heading(content: Content<'_>) -> String {
     }
 }
 
-pub(super) fn header(content: Content<'_>, overview: &Overview<'_>) -> Markup {
-    let findings = content.findings;
-    html! {
-        h1 { (heading(content)) }
-        @if let Some(verdict) = findings.common_verdict() { (badge(verdict)) }
-        p class="worst" { (with_code(&truncated(&overview.answer))) }
-        (warning_count(findings.warnings.len()))
-        p class="facts" { (subtitle(content)) }
+pub(super) fn head(content: Content<'_>, overview: &Overview<'_>) -> Head {
+    Head {
+        verdict: content.findings.common_verdict(),
+        statement: Some(Statement::Answer(truncated(&overview.answer))),
+        about: vec![subtitle(content)],
+        ..Head::new(Name::Plan(heading(content)))
     }
 }
 
@@ -88,7 +85,7 @@ fn subtitle(content: Content<'_>) -> String {
 }
 
 /// The table, beside a chart of the figure that the answer is about and of the next ones.
-pub(super) fn overview(overview: &Overview<'_>) -> Markup {
+pub(super) fn overview(overview: &Overview<'_>) -> Vec<Block> {
     let chart = |figure: &Figure| {
         let cells = overview.titles.iter().zip(&figure.cells);
         let all = Vec::from_iter(cells.map(|(title, cell)| Bar {
@@ -106,15 +103,17 @@ pub(super) fn overview(overview: &Overview<'_>) -> Markup {
         .skip(overview.leading_figure)
         .take(charts);
     let titled = Titled::new("What differs", overview.table(VARIANTS_MAX));
-    html! {
+    let answer = html! {
         div class="answer" {
             (table(&titled, Some("table-overview")))
             div { @for figure in figures { (chart(figure)) } }
         }
-        @for note in overview.audit().iter().chain(&overview.notes) {
-            p class="note" { (with_code(&truncated(note))) }
-        }
-    }
+    };
+    let notes = Vec::from_iter(overview.all_notes().iter().map(|note| truncated(note)));
+    vec![
+        Block::Figure(answer),
+        Block::Paragraphs(Emphasis::Faint, notes),
+    ]
 }
 
 /// The sentences about each metric, and the drift.

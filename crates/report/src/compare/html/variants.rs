@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::VARIANTS_MAX;
 use crate::compare::json::{MedianEstimate, curve as points};
-use crate::compare::text::used_runs;
+use crate::compare::tables::used_runs;
 use crate::html::chart::placeholder;
 use crate::html::table::{more, table};
 use crate::text::table::{Table, Titled};

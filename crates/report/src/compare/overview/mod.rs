@@ -1,6 +1,6 @@
 //! The opening of every report of a comparison: the answer, and one table of what differs.
 //!
-//! Holds unescaped text. `screen`, `markdown` and `html` lay it out.
+//! Holds unescaped text. `summary` and `html` lay it out.
 
 mod answer;
 mod harm;
@@ -34,7 +34,7 @@ pub(super) struct Overview<'a> {
     /// The position of the figure that the answer is about.
     pub(super) leading_figure: usize,
     /// What the table omits, and how to read it.
-    pub(super) notes: Vec<String>,
+    notes: Vec<String>,
 }
 
 /// A row of the table.
@@ -120,8 +120,15 @@ impl<'a> Overview<'a> {
         }
     }
 
+    pub(super) fn all_notes(&self) -> Vec<String> {
+        self.audit()
+            .into_iter()
+            .chain(self.notes.iter().cloned())
+            .collect()
+    }
+
     /// What the audit could not check, or that it found nothing.
-    pub(super) fn audit(&self) -> Option<String> {
+    fn audit(&self) -> Option<String> {
         let known_in = |metric| {
             Some(
                 self.findings
@@ -264,7 +271,7 @@ impl Figure {
                 is_significant: is_marked(row, variant),
             });
         Self {
-            label: row.title(),
+            label: row.title.clone(),
             is_harm: false,
             cells: cells.collect(),
             result: result(row),

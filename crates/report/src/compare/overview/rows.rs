@@ -76,7 +76,7 @@ const LABELLED: [(&str, &[&str], &str, bool); 25] = [
     (
         "latency.p99",
         &["after"],
-        "p99 latency after steady state",
+        "latency p99 after steady state",
         true,
     ),
     (
@@ -133,7 +133,10 @@ const LABELLED: [(&str, &[&str], &str, bool); 25] = [
 /// One metric in all variants. Variants are addressed by index; 0 is the baseline.
 #[derive(Clone, Debug)]
 pub(super) struct OverviewRow<'a> {
+    /// Its name within a sentence.
     pub(super) label: String,
+    /// Its name in the table.
+    pub(super) title: String,
     pub(super) metric: &'a str,
     pub(super) finding: &'a MetricFinding,
     is_key: bool,
@@ -157,15 +160,6 @@ impl OverviewRow<'_> {
             ) => "consumers",
             Some(("records" | "flow", _)) | None => self.metric,
             Some((family, _)) => family,
-        }
-    }
-
-    /// A metric without a label keeps its spelling.
-    pub(super) fn title(&self) -> String {
-        if self.label.starts_with("p99") || self.label == self.finding.name.to_string() {
-            self.label.clone()
-        } else {
-            capitalize(&self.label)
         }
     }
 
@@ -244,6 +238,7 @@ fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
                 .find(is_known)?;
             Some(OverviewRow {
                 label: label.to_owned(),
+                title: capitalize(label),
                 metric,
                 finding,
                 is_key,
@@ -284,6 +279,7 @@ pub(super) fn select(
     {
         let row = OverviewRow {
             label: finding.name.to_string(),
+            title: finding.name.to_string(),
             metric: &finding.name.metric,
             finding,
             is_key: false,

@@ -1,16 +1,11 @@
-//! `chaos compare --details`: the overview, the metrics of all variants side by side, their
-//! differences, and every warning.
+//! The full tables of a comparison: the metrics of all variants side by side, and their differences.
 //!
 //! Shows the main metrics and any others that differ. `compare.csv` and `differences.csv` have all
 //! of them.
 
 use console::measure_text_width;
 
-use super::overview::Overview;
-use super::screen;
-use crate::text::format::bullet;
-use crate::text::style::Style;
-use crate::text::table::{Table, Titled, push_section};
+use crate::text::table::{Table, Titled};
 use chaos_analysis::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use chaos_analysis::compare::results::{
     Basis, ComparisonFindings, DifferenceFinding, Interval, Judgement, MetricFinding, Permutations,
@@ -30,34 +25,6 @@ const SHOWN_MAX: usize = 40;
 const NAMES_MAX: usize = 8;
 
 const NAME_WIDTH: usize = 60;
-
-/// Renders the page. It is at most 140 characters wide unless variant names are unusually long.
-pub fn render(findings: &ComparisonFindings, colour: bool) -> String {
-    let style = Style { colour };
-    let overview = Overview::of(findings);
-    let mut lines = screen::opening(&overview, style);
-    for Titled {
-        title,
-        table,
-        notes,
-    } in tables(findings)
-    {
-        push_section(&mut lines, title, table.lines(style), style);
-        lines.extend(
-            notes
-                .iter()
-                .flat_map(|note| bullet("  ", note, WIDTH - 4))
-                .map(|line| style.faint(&line)),
-        );
-    }
-    let warnings = findings
-        .warnings
-        .iter()
-        .flat_map(|warning| bullet("  ", warning, WIDTH - 4))
-        .map(|line| style.warning(&line));
-    push_section(&mut lines, "Warnings", warnings.collect(), style);
-    lines.join("\n") + "\n"
-}
 
 /// The full tables, each with its notes.
 pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
