@@ -115,7 +115,7 @@ fn verdicts_and_their_first_reasons() {
                 .child(1, None, None, "kill", "9", 12_000)
                 .end(20_000),
             Verdict::Fail,
-            "the kill of 9 at 12.0 s did not end",
+            "the kill of broker 9 at 12.0 s did not end",
         ),
         (
             steady_run()
@@ -123,7 +123,7 @@ fn verdicts_and_their_first_reasons() {
                 .done(1, 12_000, StepOutcome::NoOp)
                 .end(20_000),
             Verdict::Fail,
-            "the kill of 9 at 12.0 s changed nothing (seen)",
+            "the kill of broker 9 at 12.0 s changed nothing (seen)",
         ),
         (hang(unmet(killed())).end(20_000), Verdict::Hang, HANGS),
         (

@@ -4,7 +4,7 @@ use console::measure_text_width;
 
 use super::{Block, Document, Emphasis, LabelledRow, Name, ProblemBlock, Section};
 use crate::problem::{block_lines, command_lines, indented, sentences};
-use crate::text::format::{wrapped, wrapped_behind, wrapped_strictly};
+use crate::text::format::{wrapped, wrapped_behind, wrapped_hanging, wrapped_strictly};
 use crate::text::style::Style;
 use crate::text::table::{Titled, WIDTH};
 use chaos_analysis::load_test::model::Limit;
@@ -154,14 +154,7 @@ impl Writer {
                 .flat_map(|line| wrapped_strictly(&line, WIDTH))
                 .collect();
         }
-        let further = self.indent + INDENT;
-        let mut indent = self.indent;
-        let mut lines = Vec::new();
-        for line in wrapped_strictly(text, self.width - further) {
-            lines.push(format!("{:indent$}{line}", ""));
-            indent = further;
-        }
-        lines
+        wrapped_hanging([self.indent, self.indent + INDENT], text, self.width)
     }
 
     fn paragraphs(self, emphasis: Emphasis, texts: &[String]) -> Vec<String> {

@@ -50,6 +50,17 @@ pub fn wrapped_after(label: &str, text: &str, width: usize) -> Vec<String> {
     )
 }
 
+/// With these indents of the first line and of the others. A word that is longer than a line is
+/// broken.
+pub(crate) fn wrapped_hanging(indents: [usize; 2], text: &str, width: usize) -> Vec<String> {
+    let [first, further] = indents.map(|indent| " ".repeat(indent));
+    let options = options(width).break_words(true);
+    wrap(
+        text,
+        options.initial_indent(&first).subsequent_indent(&further),
+    )
+}
+
 /// For a first line of which `taken` columns are in use. It keeps half the width behind a long name.
 pub(crate) fn wrapped_behind(taken: usize, text: &str, width: usize) -> Vec<String> {
     let indent = " ".repeat(taken.min(width / 2));
@@ -79,6 +90,14 @@ mod tests {
         assert_eq!(
             wrapped_after("Next: ", "one two three", 13),
             ["Next: one two", "      three"]
+        );
+    }
+
+    #[test]
+    fn a_hanging_paragraph_uses_the_whole_width_in_every_line() {
+        assert_eq!(
+            wrapped_hanging([1, 3], "one two three", 8),
+            [" one two", "   three"]
         );
     }
 
