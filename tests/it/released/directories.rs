@@ -23,7 +23,7 @@ fn a_report_of_a_suite_or_a_hunt_has_its_verdict_and_its_page() {
 
 #[test]
 fn two_results_of_any_kind_are_compared() {
-    for kind in ["suite", "bench"] {
+    for kind in ["suite", "hunt", "bench"] {
         let folder = tempfile::tempdir().unwrap();
         for name in ["before", "after"] {
             let result = unpack(&format!("{EIGHTH_RELEASE}/{kind}"));

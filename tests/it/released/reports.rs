@@ -506,7 +506,7 @@ fn the_folder_of_every_released_benchmark_opens() {
             &[
                 "66,500 records/s",
                 "yours; trials gave 156,038 records/s with batch.size=262144\n",
-                "16,625/s (25 %)      7.47 ms",
+                "16,625/s (25 %)  7.47 ms",
             ][..],
         ),
         (
@@ -514,7 +514,7 @@ fn the_folder_of_every_released_benchmark_opens() {
             &[
                 "at least 19,800 records/s",
                 "6,950 records/s",
-                "1,737/s (25 %)       30.1 ms",
+                "1,737/s (25 %)  30.1 ms",
             ],
         ),
         (SIXTH_RELEASE, &["200 records/s"]),
@@ -528,7 +528,12 @@ fn the_folder_of_every_released_benchmark_opens() {
         for part in parts {
             assert!(summary.contains(part), "{release}: {part}: {summary}");
         }
-        assert!(folder.path().join("bench.html").exists());
+        let page = fs::read_to_string(folder.path().join("bench.html")).unwrap();
+        // Only that search has stored when its runs began. The later benchmarks are single runs.
+        assert_eq!(
+            page.contains("Throughput of all runs"),
+            release == FIFTH_RELEASE
+        );
     }
 }
 

@@ -90,6 +90,10 @@ impl Report<'_> {
 
     /// The throughput of all runs on one time axis.
     fn timeline(&self) -> Markup {
+        // The first release with benchmarks did not store when each run began.
+        if self.bench.runs.iter().all(|run| run.start_ms == 0) {
+            return Markup::default();
+        }
         let line = |(side, name): (usize, &str)| {
             let mut points = Vec::new();
             for run in &self.bench.runs {
