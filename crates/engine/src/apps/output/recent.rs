@@ -9,7 +9,9 @@ use chaos_recording::apps::QUOTED_LINES;
 use chaos_recording::evidence::log;
 
 const LAST_LINES: usize = 10;
-const LAST_LINE_CHARS: usize = 200;
+const LAST_LINE_CHARS: usize = 1_000;
+/// A longer line is quoted from its message on, if that can be found.
+const WHOLE_LINE_CHARS: usize = 200;
 
 /// How runtimes and logging libraries mark an error in plain text, those closest to the message
 /// first. A framework can print a hundred shutdown lines after the cause.
@@ -35,7 +37,7 @@ pub(super) fn marks_error(line: &str, warning: &str) -> bool {
 /// An excerpt of a line. Of a long one, it starts at the word that contains `byte`, or at the
 /// message if the line has fields. A log's prefix can be longer than the message.
 fn excerpt(line: &Masked, byte: usize) -> Masked {
-    if line.chars().count() <= LAST_LINE_CHARS {
+    if line.chars().count() <= WHOLE_LINE_CHARS {
         return line.excerpt(0, LAST_LINE_CHARS);
     }
     if let Some(text) = log::without_fields(line) {

@@ -183,7 +183,11 @@ fn without_time(line: &str) -> &str {
 
 /// A long thread name would otherwise use up the stored text, and make different messages one kind.
 fn without_header(line: &str) -> &str {
-    from_level(line).unwrap_or_else(|| without_time(line))
+    from_level(line).unwrap_or_else(|| {
+        let start = line.len() - without_time(line).len();
+        // That bracket opens a name, and not a time.
+        &line[start - usize::from(line[..start].ends_with('['))..]
+    })
 }
 
 /// The line from its level on, if a time, a thread or a logger precedes that, and not the start of
