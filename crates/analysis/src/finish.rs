@@ -313,6 +313,7 @@ fn forget_made_up_errors(findings: &mut Findings) {
             .filter(|app| app.name == account.client)
         {
             app.rejected_records.clear();
+            app.audit.never_written = 0;
             app.bugs.retain(|bug| bug.bug != BugKind::NoRetry);
         }
     }

@@ -96,6 +96,13 @@ impl Tracker {
                 (OnWire::Unanswered(_), Some(call)) => {
                     self.unanswered(at, index, &mut connection, &call);
                 }
+                (OnWire::UnansweredRecords(partition, hashes), _) => {
+                    let instance = instance_of(&mut self.instances, index);
+                    // The connections of a process end with it.
+                    if instance.is_up() && instance.generation == connection.generation {
+                        self.rejections.unanswered(at, index, partition, hashes);
+                    }
+                }
                 (OnWire::Closed { by_client }, _) => {
                     self.closed(at, index, &connection, *by_client);
                 }
@@ -178,6 +185,7 @@ impl Tracker {
         instance.counts.connections += 1;
         instance.counts.bootstrap_connections += u64::from(is_bootstrap);
         instance.has_connected = true;
+        self.metrics.has_connections = true;
     }
 
     /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.

@@ -35,6 +35,20 @@ const NOT_ADMITTED: [ResponseError; 5] = [
     ResponseError::FencedInstanceId,
 ];
 
+/// The part of a commit that the coordinator has stored, and the rest. It stores the offsets of the
+/// other partitions if one is unknown or not allowed.
+fn split_by_result(commit: &Commit, content: &Content) -> (Commit, Commit) {
+    let mut stored = BTreeSet::new();
+    if let (Content::Partitions(replies), None) = (content, &commit.transaction) {
+        let accepted = replies.iter().filter(|reply| reply.error.is_none());
+        stored.extend(accepted.map(|reply| &reply.partition));
+    }
+    let (mut accepted, mut failed) = (commit.clone(), commit.clone());
+    accepted.offsets.retain(|(name, _)| stored.contains(name));
+    failed.offsets.retain(|(name, _)| !stored.contains(name));
+    (accepted, failed)
+}
+
 impl Tracker {
     pub(super) fn begin_reading(&mut self, at: Moment, index: u32) {
         let instance = instance_of(&mut self.instances, index);
@@ -136,7 +150,9 @@ impl Tracker {
             instance.joining_since = None;
         }
         match (&call.body, &reply.content) {
-            (Body::Commit(commit), _) => self.commit_response(at, index, commit, errors.is_empty()),
+            (Body::Commit(commit), content) => {
+                self.commit_response(at, index, commit, content, errors.is_empty());
+            }
             (Body::InitTransactions { .. } | Body::EndTransaction { .. }, _)
                 if errors.is_empty() =>
             {
@@ -184,13 +200,24 @@ impl Tracker {
         }
     }
 
-    fn commit_response(&mut self, at: Moment, index: u32, commit: &Commit, is_accepted: bool) {
+    fn commit_response(
+        &mut self,
+        at: Moment,
+        index: u32,
+        commit: &Commit,
+        content: &Content,
+        is_accepted: bool,
+    ) {
         let instance = instance_of(&mut self.instances, index);
         self.groups.uses(&commit.group, None, instance.process);
         if !is_accepted {
             instance.counts.failed_commits += 1;
             self.reads.sample.commit_failures += u64::from(self.closed_at.is_none());
-            return self.reads.commit_failed(at, commit);
+            let (accepted, failed) = split_by_result(commit, content);
+            if !accepted.offsets.is_empty() {
+                self.committed(at, index, &accepted);
+            }
+            return self.reads.commit_failed(at, &failed);
         }
         instance.counts.commits += 1;
         self.reads.sample.commits += 1;

@@ -133,6 +133,7 @@ pub enum OnWire {
     Response(i32, usize, Reply),
     /// With the correlation ID.
     Unanswered(i32),
+    UnansweredRecords(TopicPartition, Vec<u64>),
     Closed {
         by_client: bool,
     },
@@ -172,6 +173,9 @@ impl Input {
                 OnWire::Response(call.correlation_id, bytes, reply.clone())
             }
             ProxyEvent::Unanswered(call) => OnWire::Unanswered(call.correlation_id),
+            ProxyEvent::UnansweredRecords(partition, hashes) => {
+                OnWire::UnansweredRecords(partition.clone(), hashes.to_vec())
+            }
             ProxyEvent::Closed { by_client } => OnWire::Closed { by_client },
             ProxyEvent::Injected(duration) => OnWire::Injected(duration),
             ProxyEvent::RejectedForGood => OnWire::RejectedForGood,

@@ -6,6 +6,8 @@
 //!
 //! A leader can also reject a batch after it has appended it. Such records count once another batch
 //! is acknowledged at their offsets.
+//!
+//! A record whose connection ended without a response can be in the log, which only the audit shows.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -35,6 +37,16 @@ struct Rejection {
     is_final: bool,
     /// The offsets at which a leader had appended its batch.
     appended: Option<Range<i64>>,
+}
+
+/// A record whose connection has ended without a response.
+#[derive(Clone, Debug)]
+struct Unanswered {
+    at: Moment,
+    instance: u32,
+    partition: TopicPartition,
+    /// Its process has ended, and had gone on without it.
+    is_abandoned: bool,
 }
 
 /// The application's writes to one partition.
@@ -70,6 +82,7 @@ fn overlaps(first: &Range<i64>, other: &Range<i64>) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
     records: FxHashMap<u64, Rejection>,
+    unanswered: FxHashMap<u64, Unanswered>,
     partitions: FxHashMap<TopicPartition, PartitionWrites>,
     /// The broker's first message for each error.
     messages: BTreeMap<ErrorCode, String>,
@@ -79,6 +92,7 @@ impl Rejections {
     pub(super) fn request(&mut self, at: Moment, produce: &Produce) {
         for record in &produce.resent {
             self.records.remove(record);
+            self.unanswered.remove(record);
         }
         for (partition, _) in &produce.batches {
             self.partitions
@@ -153,6 +167,31 @@ impl Rejections {
         }
     }
 
+    pub(super) fn unanswered(
+        &mut self,
+        at: Moment,
+        instance: u32,
+        partition: &TopicPartition,
+        records: &[u64],
+    ) {
+        for record in records {
+            let unanswered = Unanswered {
+                at,
+                instance,
+                partition: partition.clone(),
+                is_abandoned: false,
+            };
+            self.unanswered.insert(*record, unanswered);
+        }
+    }
+
+    /// The unanswered records that their process went on without, once all processes have ended.
+    pub(super) fn abandoned(&self) -> impl Iterator<Item = (&TopicPartition, u64)> {
+        let all = self.unanswered.iter();
+        all.filter(|(hash, _)| !self.records.contains_key(hash))
+            .map(|(hash, record)| (&record.partition, *hash))
+    }
+
     /// A process that a step or the end of the run has stopped might still have retried, unless it
     /// had written later records.
     pub(super) fn ended(&mut self, instance: &Instance, is_planned: bool) {
@@ -163,6 +202,14 @@ impl Rejections {
             record.is_final |= !is_planned
                 || instance.has_written_after(&record.partition, record.at + RESOLUTION);
             record.is_final
+        });
+        self.unanswered.retain(|_, record| {
+            if record.instance != instance.index {
+                return true;
+            }
+            record.is_abandoned |=
+                instance.has_written_after(&record.partition, record.at + RESOLUTION);
+            record.is_abandoned
         });
     }
 

@@ -36,7 +36,7 @@ pub(super) struct WireMetrics {
     partitions_used: u32,
     /// By instance and API key.
     requests: BTreeMap<(u32, i16), u64>,
-    has_requests: bool,
+    pub(super) has_connections: bool,
     in_flight: u64,
     previous: Option<Moment>,
     served_after: Option<Moment>,
@@ -54,7 +54,6 @@ pub(super) struct WireMetrics {
 
 impl WireMetrics {
     pub(super) fn count_request(&mut self, instance: u32, api: i16) {
-        self.has_requests = true;
         *self.requests.entry((instance, api)).or_default() += 1;
     }
 
@@ -189,7 +188,7 @@ impl Tracker {
     }
 
     pub fn has_ever_connected(&self) -> bool {
-        self.metrics.has_requests
+        self.metrics.has_connections
     }
 
     pub fn has_connected(&self, index: u32) -> bool {
@@ -363,6 +362,11 @@ impl Tracker {
         self.report_transactions(at);
         self.report_rules(at);
         if self.outbox.role == Role::App {
+            if let Some(claims) = &mut self.claims {
+                for (partition, record) in self.rejections.abandoned() {
+                    claims.abandoned(partition, record);
+                }
+            }
             self.rejections.report(at, &mut self.outbox);
         }
     }

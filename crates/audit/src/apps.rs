@@ -76,6 +76,10 @@ struct PartitionClaims {
     indeterminate: FxHashSet<u64>,
     /// Fingerprint and content checksum of the idempotent batches in `indeterminate`.
     indeterminate_contents: FxHashSet<(u64, u32)>,
+    /// The base offset and fingerprint of the first acknowledged batch.
+    first: Option<(i64, u64)>,
+    /// Hash of the key and value of each record that got no response, and was not sent again.
+    abandoned: FxHashSet<u64>,
     consumed: RoaringTreemap,
 }
 
@@ -124,6 +128,7 @@ impl AppClaims {
         self.records += u64::from(batch.records);
         if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
+            claims.first.get_or_insert((offset, batch.fingerprint));
             let (_, content) = *claims
                 .acknowledged
                 .entry((offset, batch.fingerprint))
@@ -146,6 +151,12 @@ impl AppClaims {
                     .insert((batch.fingerprint, batch.records_crc));
             }
         }
+    }
+
+    /// `record` is the hash of its key and value.
+    pub fn abandoned(&mut self, partition: &TopicPartition, record: u64) {
+        let claims = self.partitions.entry(partition.clone()).or_default();
+        claims.abandoned.insert(record);
     }
 
     pub fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
@@ -193,6 +204,10 @@ pub struct AppAuditor {
 struct AppRecords {
     found: u64,
     written_without_ack: u64,
+    /// The abandoned records that the log does not have.
+    never_written: u64,
+    /// The log still has the first acknowledged batch, so no deletion has removed a later one.
+    has_first: bool,
     /// See [`PartitionClaims::is_displaced_by`].
     displaced: u64,
     /// Records outside transactions or in committed ones.
@@ -218,6 +233,19 @@ struct Hashes {
     attempts: Vec<u64>,
     /// Hash of each value that the application reported.
     values: Vec<u64>,
+}
+
+impl Hashes {
+    fn count_absent(&self, records: &FxHashSet<u64>) -> u64 {
+        let mut absent = records.clone();
+        for written in self.acknowledged.iter().chain(&self.attempts) {
+            if absent.is_empty() {
+                break;
+            }
+            absent.remove(written);
+        }
+        absent.len() as u64
+    }
 }
 
 #[derive(Debug)]
@@ -277,9 +305,9 @@ impl AppLogCheck<'_> {
             if let Some(claims) = of_partition
                 && batch.is_whole()
             {
-                let acknowledged = claims
-                    .acknowledged
-                    .get(&(batch.base_offset, batch.fingerprint));
+                let key = (batch.base_offset, batch.fingerprint);
+                seen.has_first |= claims.first == Some(key);
+                let acknowledged = claims.acknowledged.get(&key);
                 match acknowledged {
                     Some((records, content)) if claims.is_displaced_by(batch, *content) => {
                         seen.displaced += u64::from(*records);
@@ -359,6 +387,13 @@ impl AppLogCheck<'_> {
                 .filter(|((offset, _), _)| is_removed(*offset))
                 .map(|(_, (records, _))| u64::from(*records))
                 .sum::<u64>();
+            if let Some(of_partition) = claims.partitions.get(self.partition)
+                && seen.has_first
+                && !is_compacted
+                && claims.records <= RECORDS_MAX
+            {
+                seen.never_written = seen.records.count_absent(&of_partition.abandoned);
+            }
             seen.first_copies = FxHashSet::default();
             seen.batches = FxHashSet::default();
             seen.is_trimmed = self.start > 0 || is_compacted;
@@ -475,6 +510,7 @@ impl AppAuditor {
             found: Some(found),
             lost: Some(acknowledged.saturating_sub(found)),
             written_without_ack: Some(written_without_ack),
+            never_written: sum(|seen| seen.never_written),
             // An application may write equal records on purpose. So the count is known only if
             // each further copy is another attempt to write a record.
             duplicated: identical_records.filter(are_retries),

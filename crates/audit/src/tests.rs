@@ -663,6 +663,32 @@ fn a_copy_that_was_written_without_an_acknowledgement_is_a_duplicate() {
 }
 
 #[test]
+fn an_abandoned_record_was_never_written_if_the_whole_log_lacks_it() {
+    let hash_of = |value: &str| {
+        let mut log = Log::default()
+            .values(vec![value.into()], false)
+            .bytes
+            .freeze();
+        let batch = next_unpacked(&mut log).unwrap().unwrap();
+        let record = batch.records().flatten().next().unwrap();
+        std::hash::BuildHasher::hash_one(&rustc_hash::FxBuildHasher, (record.key, record.value))
+    };
+    // Once the start of the log is gone, an absent record can have been deleted.
+    for (start, never_written) in [(0, 1), (1, 0)] {
+        let audit = app_audit(&["first", "stored", "later"], start, |claims, log| {
+            for (offset, fingerprint) in [log[0], log[2]] {
+                claims.acknowledged(&orders(0), offset, &header(fingerprint, 1));
+            }
+            claims.indeterminate(&orders(0), &header(log[1].1, 1));
+            for value in ["stored", "dropped"] {
+                claims.abandoned(&orders(0), hash_of(value));
+            }
+        });
+        assert_eq!(audit.never_written, never_written, "{start}");
+    }
+}
+
+#[test]
 fn an_applications_batches_must_be_where_they_were_acknowledged() {
     for start in [0, 1] {
         let audit = app_audit(&["0", "1", "1", "9"], start, |claims, log| {

@@ -19,7 +19,7 @@ fn the_decisive_fact_is_in_the_first_ten_lines() {
     for (name, first_line, event, most_lines) in [
         (
             "dropped-sends",
-            "FAIL: at least 75 records of `svc` failed",
+            "FAIL: at least 74 records of `svc` failed",
             "not published after",
             30,
         ),
@@ -155,13 +155,13 @@ fn two_applications_in_one_group_do_not_pass() {
 
 #[test]
 fn a_shortfall_that_the_log_confirms_is_a_failure_and_no_loss() {
-    // It logged 75 records as not published. Half a second of its 20 records/s is the error of an
-    // estimate from whole seconds.
+    // It logged 75 records as not published, and one was written without an acknowledgement. Half a
+    // second of its 20 records/s is the error of an estimate from whole seconds.
     let run = judged("dropped-sends");
     let first = &run["problems"][0];
     assert!(
         first["kind"] == "failed"
-            && first["records"]["at_least"] == 75
+            && first["records"]["at_least"] == 74
             && (65..=85).contains(&first["estimated_records"].as_u64().unwrap()),
         "{first}"
     );

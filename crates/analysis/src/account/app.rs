@@ -136,10 +136,10 @@ fn suspected_failures(
     logged: Option<u64>,
 ) -> Count {
     if !app.is_verifiable() {
-        return Count::at_least(app.rejected().max(logged.unwrap_or(0)));
+        return Count::at_least(app.given_up_records().max(logged.unwrap_or(0)));
     }
-    if analysis.settings.is_strict() && app.rejected() > group.totals.failed {
-        return Count::at_least(app.rejected());
+    if analysis.settings.is_strict() && app.given_up_records() > group.totals.failed {
+        return Count::at_least(app.given_up_records());
     }
     Count::exactly(group.totals.failed)
 }

@@ -45,7 +45,15 @@ pub(super) fn app_shortfall(
 
     let mut errors = Vec::from_iter(&app.logged);
     errors.retain(|lines| lines.is_error && lines.end_ms >= first.start_ms);
-    supported(&estimate, confirming_count(&errors, &outages_us, &estimate))
+    let mut shortfall = supported(&estimate, confirming_count(&errors, &outages_us, &estimate))?;
+    // The estimate and the log both follow the acknowledgements.
+    let stored = app.stored_unknowingly();
+    shortfall.records = shortfall.records.saturating_sub(stored);
+    shortfall.logged = shortfall
+        .logged
+        .map(|logged| logged.saturating_sub(stored))
+        .filter(|logged| *logged > 0);
+    Some(shortfall)
 }
 
 /// A busy machine makes a steady writer's seconds uneven, as a writer without a rate does. Only the

@@ -21,6 +21,7 @@ use chaos_app_tracker::bug::Bug;
 use chaos_app_tracker::processes::ProcessFacts;
 use chaos_app_tracker::timing::COMMIT_INTERVAL;
 use chaos_causes::Cause;
+use chaos_common::digits::counted;
 use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
 use chaos_common::ordering::CollectTree;
 use chaos_recording::apps::{
@@ -398,11 +399,36 @@ impl App {
         }
     }
 
-    pub(crate) fn rejected(&self) -> u64 {
-        self.rejected_records
+    /// The records that it gave up on after an error or a lost connection.
+    pub(crate) fn given_up_records(&self) -> u64 {
+        let rejected = self
+            .rejected_records
             .iter()
-            .map(|record| record.records)
-            .sum()
+            .map(|rejected| rejected.records);
+        rejected.sum::<u64>() + self.audit.never_written
+    }
+
+    pub(crate) fn describe_never_written(&self) -> Option<String> {
+        let records = counted(self.audit.never_written as usize, "record");
+        (self.audit.never_written > 0).then(|| {
+            format!(
+                "`{}` got no response for {records} that the topic does not have, and went on \
+                 without a retry",
+                self.name
+            )
+        })
+    }
+
+    /// The records that are in the log only because a request without an acknowledgement was
+    /// written. It is a lower bound.
+    pub(crate) fn stored_unknowingly(&self) -> u64 {
+        match (self.audit.written_without_ack, self.audit.identical) {
+            // The audit also counts those of aborted transactions.
+            (Some(written), Some(copies)) if self.transactional_ids.is_empty() => {
+                written.saturating_sub(copies + self.audit.reused_sequence)
+            }
+            _ => 0,
+        }
     }
 
     /// What it passed over without fetching it, apart from what the plan had deleted. If it reports

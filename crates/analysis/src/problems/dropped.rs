@@ -24,7 +24,10 @@ pub(super) fn explain(problems: &mut [Problem], analysis: &Analysis, findings: &
                 let mut accounts = findings.accounts.iter();
                 let account = accounts.find(|account| account.client == app.name);
                 let logged = account.and_then(Account::logged_failures);
-                let shortfall = logged.or(problem.estimated_records).unwrap_or(0);
+                // Its log also has the records that were written after all.
+                let shortfall = logged
+                    .or(problem.estimated_records)
+                    .map_or(0, |records| records + app.stored_unknowingly());
                 ClientCause::from_dropped_records(app, incidents, shortfall)
             }
             (Kind::Lost, Key::Flow(..)) => {

@@ -17,6 +17,7 @@ mod outages;
 mod oversized;
 mod records;
 mod shortfall;
+mod unanswered;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -71,6 +72,7 @@ pub(super) fn complete(
     errors::add(&mut problems, findings);
     dropped::explain(&mut problems, analysis, findings);
     for app in &findings.apps {
+        unanswered::observe(&mut problems, app, findings);
         log::add(&mut problems, app, findings);
     }
     errors::add_retried(&mut problems, findings);

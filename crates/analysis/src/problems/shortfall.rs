@@ -3,6 +3,7 @@
 use super::{Kind, Problem, ProblemObservation};
 use crate::Findings;
 use crate::account::Shortfall;
+use crate::incident::model::Incident;
 use chaos_common::digits::{counted, grouped};
 
 pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
@@ -35,15 +36,27 @@ pub(super) fn add(problems: &mut Vec<Problem>, findings: &Findings) {
         };
         let problem = &mut problems[position];
         problem.estimated_records = Some(records);
-        let incidents = findings.incidents.iter();
-        let stalling = incidents.filter_map(|incident| Some((incident, incident.outage_of(name)?)));
-        if let [(incident, outage)] = Vec::from_iter(stalling)[..]
+        if let Some(incident) = only_incident_with_outage(findings, name)
             && is_about_it
         {
             problem.observe_step(incident);
-            if let Some(first) = outage.parts.observations.first() {
+            let outage = incident.outage_of(name);
+            if let Some(first) = outage.and_then(|outage| outage.parts.observations.first()) {
                 problem.add(ProblemObservation::from_observation(first));
             }
         }
+    }
+}
+
+/// `None` if the client stalled in several incidents, or in none.
+pub(super) fn only_incident_with_outage<'a>(
+    findings: &'a Findings,
+    client: &str,
+) -> Option<&'a Incident> {
+    let incidents = findings.incidents.iter();
+    let stalling = incidents.filter(|incident| incident.outage_of(client).is_some());
+    match Vec::from_iter(stalling)[..] {
+        [only] => Some(only),
+        _ => None,
     }
 }

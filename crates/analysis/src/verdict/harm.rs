@@ -193,6 +193,7 @@ pub(super) fn rejected(run: &Evidence<'_>, problem: &Problem) -> Vec<String> {
             "`{name}` got {error} for {records}, and did not send them again: {message}"
         ));
     }
+    reasons.extend(app.describe_never_written());
     reasons
 }
 

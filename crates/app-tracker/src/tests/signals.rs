@@ -404,6 +404,51 @@ fn rejected_records_have_failed_unless_they_are_sent_again() {
 }
 
 #[test]
+fn an_unanswered_record_is_abandoned_only_if_its_process_went_on_without_it() {
+    let abandoned = |then: fn(&mut Script)| {
+        let mut script = Script::new(Role::App);
+        let call = script.send_batch(1_000, 1, &[]);
+        script.observe(1_500, 1, ProxyEvent::Unanswered(&call));
+        script.observe(
+            1_500,
+            1,
+            ProxyEvent::UnansweredRecords(&partition(), &[1, 2]),
+        );
+        then(&mut script);
+        script.apply(9_000, Input::Finished);
+        script.tracker.rejections.abandoned().count()
+    };
+    assert_eq!(abandoned(|script| script.write(5_000, 1, 5_000)), 2);
+    assert_eq!(abandoned(|script| script.reject(5_000, &[1], None, &[])), 1);
+    assert_eq!(
+        abandoned(|script| script.reject(5_000, &[1, 2], None, &[])),
+        0
+    );
+    assert_eq!(abandoned(|_| {}), 0);
+    let successor_writes = |script: &mut Script| {
+        script.kill(2_000);
+        script.start(3_000);
+        script.write(5_000, 1, 5_000);
+    };
+    assert_eq!(abandoned(successor_writes), 0);
+}
+
+/// The load waits for the first connection, and then for the positions of whatever has connected.
+#[test]
+fn an_application_has_connected_before_its_first_request() {
+    let mut tracker = Tracker::new(service(), Role::App, at(0), false);
+    assert!(!tracker.has_ever_connected());
+    let source = ConnectionSource {
+        instance: Some(0),
+        connection: 1,
+        node: BrokerId(1),
+        is_bootstrap: true,
+    };
+    tracker.apply(at(5), Input::Opened(source));
+    assert!(tracker.has_connected(0) && tracker.has_ever_connected());
+}
+
+#[test]
 fn a_retriable_rejection_counts_only_if_the_process_went_on_without_the_records() {
     let failed = |then: fn(&mut Script)| {
         let mut script = Script::new(Role::App);

@@ -208,6 +208,14 @@ impl Decoder {
         for call in self.tap.in_flight() {
             self.observe(ProxyEvent::Unanswered(call));
         }
+        if !self.is_closed {
+            let records = self
+                .tap
+                .unanswered_records(&mut self.shared().view.borrow_mut());
+            for (partition, hashes) in &records {
+                self.observe(ProxyEvent::UnansweredRecords(partition, hashes));
+            }
+        }
         if self.is_silent {
             self.observe(ProxyEvent::Access(AccessEvent::OldConnectionClosed));
         } else if by == Side::Client && self.has_new_authority() && !self.tap.has_begun() {

@@ -99,6 +99,9 @@ pub enum ProxyEvent<'a> {
     },
     /// Follows each request that is still in flight when its connection ends.
     Unanswered(&'a Call),
+    /// Follows those, with the hashes of their records for one partition, outside transactions.
+    /// [`Produce::resent`] has such a record if it comes again.
+    UnansweredRecords(&'a TopicPartition, &'a [u64]),
     Closed {
         by_client: bool,
     },
@@ -179,7 +182,7 @@ pub struct Produce {
     /// them.
     #[serde(skip)]
     pub records: Vec<Vec<u64>>,
-    /// The hashes of its records that a broker had rejected: see [`PartitionReply::rejected`].
+    /// The hashes of its records that had got no response, or that a broker had rejected: see [`PartitionReply::rejected`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub resent: Vec<u64>,
     /// [`Fault::Reject`] is in force, and may hit every one of its records.

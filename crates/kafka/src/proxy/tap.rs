@@ -1,6 +1,6 @@
 //! One connection: pairs responses with requests, in order, and decides which fault hits each.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
@@ -67,7 +67,7 @@ struct PendingRequest {
     /// Sent instead of the broker's response.
     replacement: Option<Bytes>,
     /// Of a request with a fault, and of a Produce request, whose records are decoded only if the
-    /// broker rejects them.
+    /// broker rejects them or never responds.
     frame: Option<Bytes>,
     placeholders: Placeholders,
     /// Neither a fault nor the namespace adds an error to the response.
@@ -486,6 +486,30 @@ impl Tap {
         self.pending
             .iter()
             .filter_map(|pending| pending.call.as_ref())
+    }
+
+    /// The hashes of the records in flight outside transactions, for a connection that has ended.
+    /// `view` then recognises them if they are sent again.
+    pub fn unanswered_records(&self, view: &mut ProxyView) -> BTreeMap<TopicPartition, Vec<u64>> {
+        let mut all: BTreeMap<TopicPartition, Vec<u64>> = BTreeMap::new();
+        let mut room = REJECTED_MAX.saturating_sub(view.rejected.len());
+        for pending in &self.pending {
+            let (Some(call), Some(frame)) = (&pending.call, &pending.frame) else {
+                continue;
+            };
+            if !matches!(&call.body, Body::Produce(produce) if produce.transaction.is_none()) {
+                continue;
+            }
+            request::visit_records(frame, call.version, view, |partition, entry| {
+                if room > 0 {
+                    room -= 1;
+                    let hashes = all.entry(partition.clone()).or_default();
+                    hashes.push(request::record_hash(&entry.record));
+                }
+            });
+        }
+        view.rejected.extend(all.values().flatten());
+        all
     }
 }
 

@@ -95,6 +95,10 @@ pub struct AppAudit {
     /// In the log although their response never reached the client, or was an error. Sending them
     /// again made duplicates.
     pub written_without_ack: Option<u64>,
+    /// Not in the log, although they were sent: their connection ended without a response, and the
+    /// application went on without sending them again. It is a lower bound.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub never_written: u64,
     pub duplicated: Option<u64>,
     /// Committed records with the key and value of an earlier one. The wire does not show whether
     /// they are meant as copies.

@@ -110,7 +110,7 @@ impl ClientCause {
         shortfall: u64,
     ) -> Option<Self> {
         let periods_ms = failovers(app, incidents)?;
-        let is_proven = app.rejected() > 0
+        let is_proven = app.given_up_records() > 0
             || has_reported_failures(app, &periods_ms)
             || has_logged_about(shortfall, app, &periods_ms);
         is_proven.then(|| Self::new(Mechanism::Retries, retry_ms(app.longest_outage_ms)))
@@ -124,7 +124,7 @@ impl ClientCause {
         missing: u64,
     ) -> Option<Self> {
         let periods_ms = failovers(app, incidents).filter(|_| app.exits.is_empty())?;
-        (is_about(app.rejected(), missing) || has_logged_about(missing, app, &periods_ms))
+        (is_about(app.given_up_records(), missing) || has_logged_about(missing, app, &periods_ms))
             .then(|| Self::new(Mechanism::Retries, retry_ms(app.longest_outage_ms)))
     }
 

@@ -684,6 +684,26 @@ fn rejected_records_are_recognised_when_they_are_sent_again() {
 }
 
 #[test]
+fn unanswered_records_are_recognised_when_they_are_sent_again() {
+    let mut request = ProduceRequest::request(9);
+    let id = kafka_protocol::protocol::StrBytes::from_static_str("id");
+    for (transaction, is_recognised) in [(None, true), (Some(id.into()), false)] {
+        request.transactional_id = transaction;
+        let mut connection = Connection::new();
+        connection.send(&request_frame(7, 9, &request)).unwrap();
+        let unanswered = connection.tap.unanswered_records(&mut connection.view);
+        let mut unanswered = Vec::from_iter(unanswered.into_values().flatten());
+        unanswered.dedup();
+        assert_eq!(!unanswered.is_empty(), is_recognised);
+        connection.send(&request_frame(8, 9, &request)).unwrap();
+        assert!(matches!(
+            &connection.calls.last().unwrap().body,
+            crate::proxy::Body::Produce(produce) if produce.resent == unanswered
+        ));
+    }
+}
+
+#[test]
 fn records_that_the_broker_has_written_are_not_rejected_by_an_injected_error() {
     let mut connection = Connection::with(Fault::ErrorAfter {
         api: ApiKey::Produce as i16,
