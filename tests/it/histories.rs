@@ -14,6 +14,7 @@ mod programs;
 mod referee;
 mod settings;
 mod twins;
+mod unanswered;
 
 use std::fs::{self, File};
 use std::path::Path;

@@ -98,7 +98,10 @@ pub fn notes(findings: &Findings) -> Vec<String> {
             flow.name
         ));
     }
-    notes.extend(findings.deleted_topics.iter().map(deleted_topic));
+    // It is about the plan's own producers.
+    if !findings.has_feeder {
+        notes.extend(findings.deleted_topics.iter().map(deleted_topic));
+    }
     notes.extend(findings.growth.iter().map(growth));
     notes
 }

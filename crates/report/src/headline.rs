@@ -34,7 +34,8 @@ pub(crate) struct Headline {
     pub(crate) apps: Vec<Vec<LabelledRow>>,
     /// The checks and helpers that succeeded.
     pub(crate) commands: Vec<LabelledRow>,
-    /// The rows of producers that only feed an application.
+    /// The figures of writers that are not the subject: of producers that only feed an application,
+    /// and of applications once there is a problem to report.
     pub(crate) feeder: Vec<LabelledRow>,
     pub(crate) rows: Vec<LabelledRow>,
     /// What the file of `--command-config` changed.
@@ -111,8 +112,10 @@ impl Headline {
         ];
         let mut rows = Vec::from_iter(findings.watch.iter().map(watched));
         let mut feeder = Vec::new();
+        let are_writers_detail = findings.has_feeder
+            || (summary::has_only_apps(findings) && !findings.problems.is_empty());
         let mut add = |is_of_producers: bool, row: Option<LabelledRow>| {
-            if is_of_producers && findings.has_feeder {
+            if is_of_producers && are_writers_detail {
                 feeder.extend(row);
             } else {
                 rows.extend(row);

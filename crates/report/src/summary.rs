@@ -298,7 +298,12 @@ impl Layout<'_> {
         if is_detailed {
             all.extend(&headline.commands);
         }
-        let mut clients = self.problems.iter().flat_map(|problem| &problem.clients);
+        // What the plan has deleted is no trouble of the feeder.
+        let problems = self
+            .problems
+            .iter()
+            .filter(|problem| problem.kind != Kind::Deleted);
+        let mut clients = problems.flat_map(|problem| &problem.clients);
         if is_detailed || clients.any(|client| self.is_producer_group(client)) {
             all.extend(&headline.feeder);
         }

@@ -11,7 +11,7 @@ use super::model::{App, AppHang};
 use crate::coverage::joined;
 use crate::evidence::Signals;
 use chaos_app_tracker::checkers::silent_member::{self, BACKOFF_MAX, Silence};
-use chaos_app_tracker::timing::ERRORS_BEFORE_STALL;
+use chaos_app_tracker::timing::{ERRORS_BEFORE_STALL, REQUEST_TIMEOUT};
 use chaos_common::clock::SECOND_US;
 use chaos_common::ids::BrokerId;
 use chaos_kafka::wire::error::ErrorCode;
@@ -53,6 +53,9 @@ pub(crate) struct InstanceStop {
     pub(crate) failure: Option<StopFailure>,
     /// The message of its last error, and its time if that is known.
     pub(crate) logged: Option<(Option<i64>, String)>,
+    /// The APIs of the requests that it still waited for at the end, if it had done nothing else for
+    /// longer than a client's usual timeout, and that time.
+    pub(crate) blocked: Option<(Vec<String>, i64)>,
 }
 
 #[derive(Clone, Debug)]
@@ -140,12 +143,20 @@ pub(super) fn find(app: &App, signals: &Signals, may_be_job: bool) -> Vec<Instan
             kind,
             failure: None,
             logged: None,
+            blocked: blocked(life),
         };
         stop.failure = last_failure(&stop, life, app, signals);
         stop.logged = last_logged(&stop, life, app);
         stops.push(stop);
     }
     stops
+}
+
+fn blocked(life: &ProcessLife) -> Option<(Vec<String>, i64)> {
+    let (_, activity) = life.activity.as_ref()?;
+    let idle_us = activity.attempted_ago_us?;
+    let is_blocked = !activity.waiting.is_empty() && idle_us > REQUEST_TIMEOUT.as_micros() as i64;
+    is_blocked.then(|| (activity.waiting.clone(), idle_us))
 }
 
 fn running_stop(app: &App, life: &ProcessLife, may_be_job: bool) -> Option<(i64, StopKind)> {

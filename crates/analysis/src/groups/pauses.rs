@@ -156,13 +156,13 @@ impl<'a> PauseExplainer<'a> {
         is_first_fetch(load.map_or(ownership.from_us, |load| load.end), until_us)
     }
 
-    /// Whether the owner got the partition again. The expiry of its session was then a consequence
-    /// of the pause, and did not end it.
+    /// Whether the owner read the partition again, with or without a new assignment. The expiry of
+    /// its session was then a consequence of the pause, and did not end it.
     fn returns_to_owner(&self, pause: &Pause, ownership: &Ownership) -> bool {
         let next = self.timeline.ownerships[&pause.partition]
             .iter()
             .find(|next| next.from_us > ownership.from_us);
-        next.is_some_and(|next| next.process == ownership.process)
+        next.map_or(pause.resumed, |next| next.process == ownership.process)
     }
 
     fn reason(

@@ -7,8 +7,8 @@ use super::Layers;
 use super::index::PartitionKey;
 use super::log::{self, EventKind, PartitionChange};
 use crate::explanation::model::{Change, ChangeKind};
-use chaos_common::digits::counted;
-use chaos_common::ids::{BrokerId, TopicPartition};
+use chaos_common::digits::{counted, moment_ms};
+use chaos_common::ids::{BrokerId, TopicName, TopicPartition};
 use chaos_recording::files::millis;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +61,12 @@ impl Layers {
                     },
                 ),
                 EventKind::TopicRemoved { topic, .. } => {
-                    (ChangeKind::Config, format!("topic {topic} was deleted"))
+                    let mut text = format!("topic {topic} was deleted");
+                    if let Some(at_us) = self.next_creation_us(topic, event.written.earliest_us()) {
+                        let at = moment_ms(millis(at_us));
+                        text += &format!(", and created again with a new ID at {at}");
+                    }
+                    (ChangeKind::Config, text)
                 }
                 EventKind::Registered { .. } | EventKind::Other(_) => continue,
             };
@@ -118,6 +123,15 @@ impl Layers {
             .filter(|change| change.moves_leader() && change.kind != log::ChangeKind::Created)
             .filter_map(|change| Some((change.after.leader?, change.written.earliest_us())))
             .find(|(_, at_us)| during.contains(at_us))
+    }
+
+    fn next_creation_us(&self, topic: &TopicName, after_us: i64) -> Option<i64> {
+        let creations = self.log.changes().iter().filter(|change| {
+            change.kind == log::ChangeKind::Created
+                && self.index.topic_name(change.partition) == topic.as_str()
+        });
+        let times_us = creations.map(|change| change.written.earliest_us());
+        times_us.filter(|at_us| *at_us > after_us).min()
     }
 
     fn moves(&self, change: &PartitionChange) -> Vec<Move> {

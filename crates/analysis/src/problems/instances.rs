@@ -9,7 +9,7 @@ use crate::apps::stops::{InstanceStop, Silent, StopFailure};
 use crate::explanation::model::Subject;
 use crate::incident::advice::{ClientCause, fix_for};
 use chaos_app_tracker::timing::FAILOVER_TIME;
-use chaos_common::digits::{counted, moment_ms};
+use chaos_common::digits::{counted, listed, moment_ms};
 use chaos_recording::apps::{Exit, Failure};
 use chaos_recording::evidence::Stage;
 use chaos_recording::files::millis;
@@ -156,6 +156,15 @@ pub(super) fn explain(problem: &mut Problem, app: &App, stop: &InstanceStop, fin
     }
     if let Some(failure) = &stop.failure {
         problem.add(failure_observation(failure));
+    }
+    if let (None, Some((apis, idle_us))) = (stop.exit(), &stop.blocked) {
+        let text = format!(
+            "it was still waiting for a response to {}, and had neither timed out nor connected \
+             again for {}",
+            listed(apis),
+            moment_ms(millis(*idle_us))
+        );
+        problem.observe(None, text);
     }
     if let Some(silent) = stop.silent().filter(|silent| silent.has_given_up) {
         let (at_ms, what) = match silent.of_member {

@@ -64,15 +64,12 @@ pub(super) fn add(problems: &mut Vec<Problem>, app: &App, findings: &Findings) {
     problems.extend(logged(name, Kind::LoggedErrors, &unrelated));
 }
 
-/// The errors during an explained outage matter only if they can be those of dropped records.
+/// The errors during an explained outage matter only if they can be those of dropped records. A few
+/// of those leave no shortfall that the rate would show.
 fn needs_error(problem: &Problem, app: &App, findings: &Findings) -> bool {
     let mut flows = findings.flows.iter();
-    let shortfall = findings
-        .account(&app.name)
-        .and_then(|account| account.shortfall);
-    let is_checked = flows
-        .any(|flow| flow.verdict == Verdict::Pass && flow.apps.contains(&app.name))
-        || shortfall.is_some_and(|shortfall| shortfall.records == 0);
+    let is_checked =
+        flows.any(|flow| flow.verdict == Verdict::Pass && flow.apps.contains(&app.name));
     problem.kind != Kind::Outage || problem.cause.is_none() || (app.writes() && !is_checked)
 }
 
